@@ -17,6 +17,7 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/machine"
 )
 
 // Inputs are the statistics of the input that some modules share, from which levels are built: the
@@ -144,7 +145,7 @@ func (b *Bank) parseInputs(path string, data []byte) ([]Inputs, error) {
 		if n < 1 || n > maxInputs || int64(len(data)) < in.Bytes() {
 			return nil, corrupt(path, "it has no room for the inputs of %d columns", n)
 		}
-		in.Sum = make([]float32, n*n)
+		in.Sum = machine.Floats(n * n)
 		if in.Bits == CorrelationBits {
 			data = in.readCorrelations(data)
 			continue

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -54,8 +55,9 @@ func (m *Model) Calibrate(ctx context.Context, windows [][]int32, from, to int, 
 	if err != nil {
 		return err
 	}
+	m.Trim()
+	defer m.Trim()
 	hidden := make([]float32, tokens*m.config.Hidden)
-	defer func() { m.work.x = nil }()
 	for l := range to {
 		var grams []Gram
 		if l >= from {
@@ -72,6 +74,7 @@ func (m *Model) Calibrate(ctx context.Context, windows [][]int32, from, to int, 
 		if err != nil {
 			return err
 		}
+		m.Trim() // no later block needs these weights, and visit may need their memory
 		if l >= from {
 			for _, g := range grams {
 				mirror(g)
@@ -168,7 +171,7 @@ func (m *Model) calibrateHead(ctx context.Context, windows [][]int32, hidden []f
 // grams returns the zero Grams of a block, in the order of its inputs, or the Gram of the head.
 func (m *Model) grams(block, tokens int) []Gram {
 	zero := func(n int, modules ...string) Gram {
-		return Gram{Modules: modules, Cols: n, Tokens: tokens, Sum: make([]float32, n*n)}
+		return Gram{Modules: modules, Cols: n, Tokens: tokens, Sum: machine.Floats(n * n)}
 	}
 	if block == m.config.Layers {
 		return []Gram{zero(m.config.Hidden, m.config.HeadUnit())}

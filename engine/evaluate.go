@@ -35,6 +35,7 @@ func (m *Model) evaluate(ctx context.Context, windows [][]int32, teacher *teachi
 	if err := m.check(windows); err != nil {
 		return nil, err
 	}
+	m.beginForward()
 	e := &evaluation{m: m, plans: plans, teacher: teacher, sink: sink, failed: make([]error, len(plans))}
 	all := make([]int, len(plans))
 	for i := range all {

@@ -26,6 +26,7 @@ func (m *Model) Generate(ctx context.Context, first []int32, n int, next func(te
 	if err != nil {
 		return nil, err
 	}
+	m.beginForward()
 	c, vocab := m.config, m.config.Vocab
 	b := &batch{windows: texts, rows: len(texts), x: make([]float32, len(texts)*c.Hidden)}
 	b.q = m.rows(&b.qs, b.rows, c.Heads*m.headStride())

@@ -56,6 +56,7 @@ type backward struct {
 	want   func(name string) bool
 	sink   func(*Product) error
 	failed error // error of a product while the sink reads it
+	tokens int   // of the largest batch so far, which the buffers have room for
 
 	kept        []([]float32) // [rows x Hidden] residual stream before each step of the backward pass
 	activations []activations // activations of each step; nil if they do not fit
@@ -119,16 +120,13 @@ func (m *Model) Gradient(ctx context.Context, windows [][]int32, c model.Variant
 	if err := m.check(windows); err != nil {
 		return LossValue{}, err
 	}
-	if m.back == nil {
-		m.back = new(backward)
-	}
-	g := m.back
+	g := m.beginBackward()
 	g.m, g.ctx, g.plan, g.sink, g.failed = m, ctx, p, sink, nil
 	if g.want = want; want == nil {
 		g.want = func(string) bool { return true }
 	}
 	g.b = m.layout(windows, span{0, len(windows)})
-	g.budget = m.states.limit
+	g.tokens, g.budget = max(g.tokens, g.b.rows), m.states.limit
 	m.dropStates()
 	if err := g.head.begin(g, loss); err != nil {
 		return LossValue{}, err

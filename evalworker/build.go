@@ -96,6 +96,7 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 	if err != nil {
 		return build.Result, err
 	}
+	s.Trim() // the Gram matrices and their factors need the memory
 	switch through := builder.Through(builder.PrecedingLevels(r.Job, need, s.Config()), by, b); {
 	case build.Squares != nil:
 		err = eachBlock(s.Config(), in.From, in.To, each)

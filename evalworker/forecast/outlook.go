@@ -5,8 +5,10 @@ import (
 	"time"
 
 	"github.com/paretopress/paretopress/evalworker/builder"
+	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/evalworker/price"
+	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/kernel"
@@ -18,21 +20,26 @@ import (
 // What the work to the first file comes to, for [Ahead]. Products are counted in floating-point
 // operations, two for each multiplication that is added.
 const (
-	gradientTokens = price.SampleWindows * 512 // that prices are read from, each forward and backward
-	factorings     = 2                         // of each input
-	factorSpeed    = 0.7                       // relative to the speed of products
-	feedbackOps    = 3                         // for each weight and column: error feedback, and a pass of descent
-	feedbackSpeed  = 0.75                      // relative to the speed of products
-	scaleTime      = 250e-9                    // seconds to choose the scale of a weight
+	gradientTokens = price.SampleWindows * 512    // that prices are read from, each forward and backward
+	checkTokens    = 2 * score.CheckWindows * 512 // that a file is compared on with its levels
+	factorings     = 2                            // of each input
+	factorSpeed    = 0.7                          // relative to the speed of products
+	feedbackOps    = 3                            // for each weight and column: error feedback, and a pass of descent
+	feedbackSpeed  = 0.75                         // relative to the speed of products
+	scaleTime      = 250e-9                       // seconds to choose the scale of a weight
 )
 
 // What the process holds, for [Ahead].
 const (
-	programBytes = 700e6 // the program and its server
-	inputCopies  = 3     // of the products of an input, while it is factored
-	headRows     = 8192  // of the head, decoded: a slice for the model and one for its teacher
-	usualBits    = 4.5   // for a weight, where a job asks for no size
-	tokenBytes   = 35    // of a GGUF file for a token: its text, its type and how it merges
+	programBytes = 700e6 // the program, its server, and room for the garbage collector
+	// factorCopies is the memory to factor a Gram matrix, relative to its size: a copy, and the
+	// triangle that remains.
+	factorCopies = 1.5
+	// storedCopies is the size of a block's Gram matrices as the bank stores them, relative to
+	// their size in memory.
+	storedCopies = 0.25
+	usualBits    = 4.5 // for a weight, where a job asks for no size
+	tokenBytes   = 35  // of a GGUF file for a token: its text, its type and how it merges
 )
 
 // Outlook says what a run will take to its first file, from the shapes of its model alone.
@@ -82,38 +89,53 @@ func WorkOf(job jobs.Run, c model.Config) Work {
 // Ahead estimates what a run will take on a model that is not there yet: to calibrate, to price
 // levels from gradients and to build the levels of the first file.
 func Ahead(c model.Config, w Work) Outlook {
-	var weights, products, squares, cubes, block float64 // sums over matrices and distinct inputs
-	var widest int
-	blocks := make([]float64, c.Layers)
+	var weights, products, squares, cubes float64 // sums over matrices and distinct inputs
 	input := func(cols int) {
 		n := float64(cols)
-		squares, cubes, widest = squares+n*n, cubes+n*n*n, max(widest, cols)
+		squares, cubes = squares+n*n, cubes+n*n*n
 	}
 	for _, m := range c.Modules() {
 		n := float64(m.Rows) * float64(m.Cols)
 		weights, products = weights+n, products+n*float64(m.Cols)
-		blocks[m.Block] += n
-		block = max(block, blocks[m.Block])
 		if builder.ReadsFirst(m) {
 			input(m.Cols)
 		}
 	}
 	input(c.Hidden) // of the head
-	head, tokens := float64(c.Vocab)*float64(c.Hidden), float64(w.Tokens)
-	out := Outlook{
-		Inputs: builder.InputBytes(level.LatestEdition, c),
-		Files:  2 * w.Size,
-		Memory: int64(programBytes + 4*(tokens*float64(c.Hidden)+block+inputCopies*float64(widest)*float64(widest)+float64(min(c.Vocab, headRows)*c.Hidden))),
-	}
+	out := Outlook{Inputs: builder.InputBytes(level.LatestEdition, c), Files: 2 * w.Size, Memory: memoryAhead(c, w.Tokens)}
 	if w.Speed <= 0 {
 		return out
 	}
 	took := func(operations, seconds float64) time.Duration {
 		return time.Duration((operations/w.Speed + seconds) / float64(max(1, w.Threads)) * float64(time.Second))
 	}
+	head, tokens := float64(c.Vocab)*float64(c.Hidden), float64(w.Tokens)
 	out.Text = took(2*(weights+head)*float64(w.Writes), 0)
-	out.Levels = took(2*weights*tokens+squares*tokens+6*(weights+head)*gradientTokens+factorings*cubes/3/factorSpeed+feedbackOps*products/feedbackSpeed, scaleTime*weights)
+	text := 2*weights*tokens + squares*tokens + (weights+head)*(6*gradientTokens+2*checkTokens)
+	rounding := factorings*cubes/3/factorSpeed + feedbackOps*(products+head*float64(c.Hidden))/feedbackSpeed
+	out.Levels = took(text+rounding, scaleTime*float64(c.Parameters()))
 	return out
+}
+
+// memoryAhead estimates the memory in bytes of a process that calibrates on so many tokens, prices
+// levels and builds them. These take turns, so the largest of them counts.
+func memoryAhead(c model.Config, tokens int64) int64 {
+	weights, grams := make([]float64, c.Layers), make([]float64, c.Layers)
+	widest := float64(c.Hidden)
+	for _, m := range c.Modules() {
+		cols := float64(m.Cols)
+		weights[m.Block] += float64(m.Rows) * cols
+		if builder.ReadsFirst(m) {
+			grams[m.Block] += cols * cols
+			widest = max(widest, cols)
+		}
+	}
+	block := 0.0 // numbers in float32
+	for i := range weights {
+		block = max(block, grams[i]+max(weights[i], storedCopies*grams[i]+factorCopies*widest*widest))
+	}
+	calibration := 4 * (float64(tokens)*float64(c.Hidden) + block)
+	return programBytes + max(int64(calibration), evaluator.GradientBytes(c, gradientTokens/2)) // in two batches
 }
 
 // ProductSpeed measures how many operations a thread does in a second when it multiplies matrices

@@ -24,7 +24,7 @@ func TestAhead(t *testing.T) {
 		memory, disk [2]float64 // in GB
 	}{
 		"SmolLM2-135M":      {smolLM2, 90e6, 60 * time.Second, 250 * time.Second, [2]float64{0.7, 1}, [2]float64{0.25, 0.35}},
-		"8 billion weights": {llama8B, 4.5e9, 2 * time.Hour, 4 * time.Hour, [2]float64{4, 5}, [2]float64{15, 20}},
+		"8 billion weights": {llama8B, 4.5e9, 2 * time.Hour, 4 * time.Hour, [2]float64{3.5, 4.5}, [2]float64{15, 20}},
 	} {
 		o := Ahead(c.config, Work{Tokens: 16384, Size: c.size, Threads: 1, Speed: core})
 		t.Logf("%s: %+v", name, o)

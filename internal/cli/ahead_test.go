@@ -73,7 +73,7 @@ func TestCheckAhead(t *testing.T) {
 		"fits":                   {1, 1, math.MaxInt64, nil},
 		"disk":                   {1, math.MaxInt64 / 2, math.MaxInt64, []string{"--data", "a smaller model"}},
 		"disk of the model":      {math.MaxInt64 / 2, 1, math.MaxInt64, []string{"the model and the run need", "HF_HOME"}},
-		"memory for fewer words": {1, 1, 4.6e9, []string{"may take 4.60 GB", "--calibration-tokens 16384", "a smaller model"}},
+		"memory for fewer words": {1, 1, 4.1e9, []string{"may take 4.10 GB", "--calibration-tokens 32768", "a smaller model"}},
 		"memory":                 {1, 1, 300e6, []string{"may take 300.00 MB", "a smaller model"}},
 	} {
 		s := &session{cache: cacheMemory{most: tt.most}}

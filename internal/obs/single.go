@@ -1,6 +1,9 @@
 package obs
 
-import "github.com/paretopress/paretopress/internal/kernel"
+import (
+	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/internal/machine"
+)
 
 // maxResidual32 is the largest accepted difference between H·x and the product of its float32
 // factors with x, relative to H·x. After [Shrink] the condition number of H is small, and the
@@ -25,7 +28,7 @@ func (f *Factor) solve(order []int) triangle {
 func (h hessian) single(order []int, each Each) (t triangle, ok bool) {
 	n := h.cols
 	ld := n + 16 // not a power of two, which would put rows into few cache sets
-	a := make([]float32, n*ld)
+	a := machine.Floats(n * ld)
 	column := func(i int) int { // of H, in row i of J·H·J: see [hessian.reversed]
 		if order == nil {
 			return n - 1 - i
