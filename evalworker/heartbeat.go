@@ -26,9 +26,8 @@ func heartbeat(ctx context.Context, details ...any) {
 
 // alive records a heartbeat and reports whether the activity goes on: the server took it, or was
 // too busy to answer, as on a machine that computes on all cores, so that the next heartbeat may
-// come in time. Otherwise [activity.RecordHeartbeat] finds out why and cancels ctx; by itself it
-// would do so whenever an answer takes longer than two seconds, and with ctx the work would be
-// lost.
+// come in time. Otherwise [activity.RecordHeartbeat] finds out why and cancels ctx; used alone, it
+// would cancel ctx, and lose the work, whenever an answer takes longer than two seconds.
 func alive(ctx context.Context, c beater, token []byte, timeout time.Duration, details ...any) bool {
 	call, cancel := context.WithTimeout(ctx, max(timeout, workflows.HeartbeatDelay))
 	defer cancel()

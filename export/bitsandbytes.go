@@ -10,7 +10,7 @@ import (
 	"github.com/paretopress/paretopress/internal/packed"
 )
 
-// formatFourBit is the format of levels nf4 and fp4, which is that of another library.
+// formatFourBit is the format of the levels nf4 and fp4, which belongs to another library.
 const formatFourBit = "bitsandbytes"
 
 // fourBitScheme returns the scheme of nf4 or fp4, but for its dtype.

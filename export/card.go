@@ -12,7 +12,7 @@ import (
 )
 
 // Card is the content of an exported model's card, which becomes the page of a repository on the
-// Hugging Face hub. Of paths on this machine it has only the last elements.
+// Hugging Face hub. It shows only the last element of a local path.
 type Card struct {
 	Title   string // name of the file or folder
 	Format  string // such as "GGUF, architecture llama"
@@ -204,7 +204,7 @@ var placed = regexp.MustCompile(`(^|[=,])(?:~|\.{1,2}|[A-Za-z]:)?[/\\][^,=]*`)
 // shellWord matches a word of a command as the program quotes it.
 var shellWord = regexp.MustCompile(`(?:'[^']*'|\\'|[^\s'\\])+`)
 
-// unplacedCommand does the same with the words of a command that are paths.
+// unplacedCommand shortens every path in a command line to its last element.
 func unplacedCommand(line string) string {
 	return shellWord.ReplaceAllStringFunc(line, func(word string) string {
 		quoted := strings.HasPrefix(word, "'")

@@ -6,13 +6,13 @@ import (
 	"github.com/paretopress/paretopress/model"
 )
 
-// FewerExperts writes the GGUF file of a mixture of experts again with some of the experts of each
-// block. keep has the numbers of those that stay, ascending, by block: the same number of them for
-// each block that has a mixture, see [model.Experts.Check]. Of tensors with an entry for each
-// expert the entries of the others are left out. What stays is copied as it is stored, as are all
-// other tensors, their order and the metadata but for the number of experts. A model in several
-// files becomes as many, unless o.Split is set. There must be no file at path. Of the options,
-// Split and Progress are used.
+// FewerExperts rewrites the GGUF file of a mixture of experts with only some experts in each block.
+// keep lists the experts that stay, in ascending order, by block; every block with a mixture must
+// keep the same number, see [model.Experts.Check]. Tensors with an entry for each expert lose the
+// entries of the other experts. The remaining entries are copied as they are stored, as are all
+// other tensors, their order and the metadata except for the number of experts. A model in several
+// files is written to as many files, unless o.Split is set. There must be no file at path. Only the
+// options Split and Progress are used.
 func FewerExperts(path string, ck *model.Checkpoint, keep map[int][]int, o GGUFOptions) (GGUFResult, error) {
 	if err := CheckVacant(path); err != nil {
 		return GGUFResult{}, err

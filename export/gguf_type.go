@@ -25,8 +25,8 @@ var fileTypes = map[packed.GGMLType]int{
 	packed.Q3K: 12, packed.Q4K: 15, packed.Q5K: 17, packed.Q6K: 18, packed.IQ2XXS: 19, packed.IQ2XS: 20, packed.IQ3XXS: 23, packed.IQ1S: 24, packed.IQ4NL: 25, packed.IQ3S: 26, packed.IQ2S: 28, packed.IQ4XS: 30, packed.IQ1M: 31, packed.BF16: 32, packed.TQ1_0: 36, packed.TQ2_0: 37, packed.MXFP4: 38, packed.NVFP4: 39,
 }
 
-// suggestedTypes lists the types that may be suggested for a number of bits a weight. Of two types
-// of the same size the better one comes first.
+// suggestedTypes lists the types that may be suggested for a number of bits a weight. If two types
+// have the same size, the better one comes first.
 var suggestedTypes = []packed.GGMLType{
 	packed.Q2K, packed.Q3K, packed.Q4K, packed.Q5K, packed.Q6K, packed.Q4_0, packed.Q5_0, packed.Q8_0,
 }

@@ -47,8 +47,8 @@ type HFOptions struct {
 	// (int8, fp8) to 8 bits as well, token by token, for which it has faster kernels (W8A8). The
 	// evaluation does not include this rounding.
 	Activations bool
-	// Cache, if not nil, has the runtime store keys and values as FP8 numbers, and says how large they
-	// become in each layer of the source. Only RuntimeVLLM does so.
+	// Cache, if not nil, has the runtime store keys and values as FP8 numbers, and says how large
+	// they become in each layer of the source. Only RuntimeVLLM supports such a cache.
 	Cache []model.CachePeaks
 	// Sorted says that the candidate has the channels of each MLP and the KV heads of each attention
 	// in the order of their importance.

@@ -46,7 +46,7 @@ func (e *hfExport) planWhole() error {
 	for _, br := range c.Branches() {
 		narrowed.Absent[2*br.Block+int(br.Sub)] = e.silent(br)
 	}
-	narrowed.SetWidths(widths) // those of the sub-blocks that do something
+	narrowed.SetWidths(widths) // only sub-blocks that do something count
 	if narrowed.Widths != nil {
 		return fmt.Errorf("%s: transformers and vLLM need one width for all layers", narrowed.WidthDifference(blocks))
 	}

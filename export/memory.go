@@ -25,8 +25,8 @@ type Memory struct {
 // Total returns the sum.
 func (m Memory) Total() int64 { return m.Weights + m.Cache + m.Compute }
 
-// CacheTypes are the types that llama.cpp stores keys and values in, the largest first. One is that
-// of all layers.
+// CacheTypes are the types that llama.cpp stores keys and values in, the largest first. A type
+// applies to all layers.
 var CacheTypes = level.GGMLCacheTypes
 
 // CacheType is how a runtime stores keys or values: one of [CacheTypes], or another one for vLLM.
@@ -79,7 +79,7 @@ type Holding struct {
 	beside  int64 // numbers for each token that are alive all the time
 	batch   int   // tokens that are computed together
 	paged   bool  // by vLLM
-	scales  int64 // bytes of those of a cache in FP8
+	scales  int64 // bytes of the scales of an FP8 cache
 }
 
 // cached is a layer that keeps keys and values.
@@ -230,7 +230,8 @@ type architecture struct {
 	name string
 }
 
-// number returns a number of a block: that of all, or the block's own of a list.
+// number returns a block's value of a metadata key, which holds either one number for all blocks or
+// a list with a number for each.
 func (a architecture) number(key string, block, def int) int {
 	key = a.name + "." + key
 	if a.IsArray(key) {

@@ -16,8 +16,8 @@ type Preset struct {
 }
 
 // Presets returns llama-quantize's presets of K-quants, of IQ types and Q8_0 for a model, from the
-// smallest types to the largest. They are those of ggml-org/llama.cpp (src/llama-quant.cpp) in 2026,
-// with importance data.
+// smallest types to the largest. They follow ggml-org/llama.cpp (src/llama-quant.cpp) in 2026, with
+// importance data.
 func Presets(c model.Config) []Preset {
 	var out []Preset
 	for _, p := range presets {

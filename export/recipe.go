@@ -33,7 +33,7 @@ var quantizers = []quantizer{
 	{"quantization", "QuantizationModifier", "", []string{"rtn", "int8", "fp8"}},
 }
 
-// gptqOptions are those of GPTQModifier and SparseGPTModifier.
+// gptqOptions are the options of GPTQModifier and SparseGPTModifier.
 const gptqOptions = "      block_size: 128\n      dampening_frac: 0.01\n"
 
 // Recipe writes the levels of a candidate as a recipe for llm-compressor, which builds them again

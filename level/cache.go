@@ -23,8 +23,8 @@ func ParseCacheType(name string) (CacheType, error) { return quant.ParseCacheTyp
 
 // Cached returns the units of a variant of a model that keep keys and values in types of a
 // runtime's cache. peaks, one of each block, says how large they become, which calibrated types
-// need; for others it may be nil. Of a model of which no more is known than its matrices the units
-// have names alone, which say enough to llama.cpp.
+// need; for others it may be nil. If only the matrices of the model are known, the units carry
+// nothing but names, which is enough for llama.cpp.
 func Cached(keys, values CacheType, c model.Config, peaks []model.CachePeaks) (model.Variant, error) {
 	v := model.Variant{}
 	for _, of := range []struct {

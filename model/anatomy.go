@@ -52,8 +52,8 @@ func (s Sub) Inputs() [][]Role { return inputs[s] }
 
 var inputs = [...][][]Role{{{Q, K, V}, {O}}, {{Gate, Up}, {Down}}}
 
-// Roles lists the linear modules of a sub-block of the Llama family in forward order. Those of any
-// model are in its [Config.Modules].
+// Roles lists the linear modules of a sub-block of the Llama family in forward order.
+// [Config.Modules] lists the modules of any model.
 func (s Sub) Roles() []Role { return roles[s] }
 
 var roles = [...][]Role{{Q, K, V, O}, {Gate, Up, Down}}
@@ -75,22 +75,22 @@ func (r Role) Last() bool { return r == O || r == Down }
 // SubBlock returns the name of a sub-block of the Llama family, such as model.layers.0.mlp.
 func SubBlock(block int, sub Sub) string { return fmt.Sprintf("model.layers.%d.%v", block, sub) }
 
-// IsSubBlock reports whether a unit's name is that of a sub-block.
+// IsSubBlock reports whether unit names a sub-block.
 func IsSubBlock(unit string) bool {
 	return IsMLP(unit) || strings.HasSuffix(unit, "."+Attention.String()) || strings.HasSuffix(unit, "."+ggmlSubs[Attention])
 }
 
-// IsMLP reports whether a unit's name is that of an MLP.
+// IsMLP reports whether unit names an MLP.
 func IsMLP(unit string) bool {
 	return strings.HasSuffix(unit, "."+MLP.String()) || strings.HasSuffix(unit, "."+ggmlSubs[MLP])
 }
 
-// IsEmbedding reports whether a unit's name is that of the embeddings of tokens.
+// IsEmbedding reports whether unit names the token embeddings.
 func IsEmbedding(unit string) bool {
 	return unit == Embedding || strings.TrimSuffix(unit, weightSuffix) == ggmlEmbedding
 }
 
-// IsHead reports whether a unit's name is that of a head of its own.
+// IsHead reports whether unit names an untied head.
 func IsHead(unit string) bool {
 	return unit == Head || strings.TrimSuffix(unit, weightSuffix) == ggmlHead
 }

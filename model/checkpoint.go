@@ -36,7 +36,7 @@ type Checkpoint struct {
 
 	pictures bool   // see Pictures
 	settings []byte // config.json, if it is not the file of that name: see textConfig
-	ollama   bool   // the metadata are not those of the file, see fromOllama
+	ollama   bool   // the metadata differ from the file's, see fromOllama
 
 	tokenizer  func() (*tokenizer.Tokenizer, error)
 	vocabulary func() (*tokenizer.Vocabulary, error)

@@ -31,8 +31,8 @@ func globIn(fsys fs.FS) func(pattern string) []string {
 
 // ReadFile reads another file of a Hugging Face folder, such as config.json or
 // tokenizer_config.json, by its name. If it does not exist, or the model is a GGUF file, the error
-// matches fs.ErrNotExist. An empty file is no error. The config.json of a model that also reads
-// pictures is that of its text model.
+// matches fs.ErrNotExist. An empty file is no error. For a model that also reads pictures,
+// config.json holds the configuration of its text model.
 func (c *Checkpoint) ReadFile(name string) ([]byte, error) {
 	if err := c.open(); err != nil {
 		return nil, err

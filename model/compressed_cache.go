@@ -46,7 +46,7 @@ func (c *Checkpoint) takeCache() error {
 					return fault.Malformed("tensor %s is %v, want a scale above 0", name, s)
 				}
 			}
-			if to != nil { // those of queries are for attention in 8 bits
+			if to != nil { // scales of queries are for attention in 8 bits
 				*to = []float32{scale[0] * packed.MaxE4M3}
 			}
 			delete(c.tensors, name)

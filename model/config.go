@@ -94,8 +94,7 @@ func (c Config) FixedParameters() int64 {
 	return n
 }
 
-// Within returns a number of tokens or, if the model is known to have fewer positions, that of
-// these.
+// Within caps a number of tokens at the model's number of positions, if that is known.
 func (c Config) Within(tokens int) int {
 	if c.MaxPositions > 0 {
 		return min(tokens, c.MaxPositions)
@@ -128,8 +127,8 @@ type TensorSpec struct {
 }
 
 // Tensors lists every tensor of the model in forward order: the embedding, the norms, modules and
-// biases of each block, the last norm, and an untied head. Those of a [Config.Listed] model are in
-// the order of its file.
+// biases of each block, the last norm, and an untied head. The tensors of a [Config.Listed] model
+// are in the order of its file.
 func (c Config) Tensors() []TensorSpec {
 	if c.Listed() {
 		return c.listed.tensors
@@ -170,8 +169,8 @@ func (c Config) Tensors() []TensorSpec {
 	return list
 }
 
-// Limits on the numbers of a Config: far above those of any existing model, and low enough that no
-// product of two of them overflows and no list of layers exhausts memory.
+// Limits on the numbers of a Config: far above any existing model, and low enough that no product
+// of two of them overflows and no list of layers exhausts memory.
 const (
 	maxLayers = 1 << 12
 	maxWidth  = 1 << 24

@@ -56,8 +56,8 @@ func (c Config) writeSizes(o *ordered.Object) {
 	o.Set("rms_norm_eps", c.NormEps)
 }
 
-// SetWidthsJSON sets the members of a config.json for the widths that all layers share, where they are
-// not those of the model was.
+// SetWidthsJSON sets the members of a config.json for the widths that all layers share, where they
+// differ from the widths in was.
 func (c Config) SetWidthsJSON(o *ordered.Object, was Config) {
 	if c.FFN != was.FFN {
 		o.Set("intermediate_size", c.FFN)
@@ -69,9 +69,9 @@ func (c Config) SetWidthsJSON(o *ordered.Object, was Config) {
 	}
 }
 
-// CheckHeads returns an error if transformers refuses the model for its number of heads, which are
-// fewer than those of the model was: the heads of a Llama must divide the hidden size, whatever the
-// size of a head. Other families have no such rule.
+// CheckHeads returns an error if transformers refuses the model because it has fewer heads than
+// was: the heads of a Llama must divide the hidden size, whatever the size of a head. Other
+// families have no such rule.
 func (c Config) CheckHeads(was Config) error {
 	if c.Arch != llama.name || c.Heads == was.Heads || c.Hidden%c.Heads == 0 {
 		return nil

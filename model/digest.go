@@ -10,12 +10,12 @@ import (
 )
 
 // Digest returns the SHA-256 of the model's content, in hexadecimal. For a GGUF file it is the
-// digest of the file; for one in several parts, that of their lines as for a folder. For a folder
-// it is the digest of the lines "digest name", sorted by name, of config.json, tokenizer.json and
-// the weight files with their index, as printed by sha256sum config.json model.safetensors
-// tokenizer.json | sha256sum. Instead of tokenizer.json there may be tokenizer.model, with
-// added_tokens.json and tokenizer_config.json if they exist. The digest of each file is computed
-// once in a process.
+// digest of the file; a file in several parts is digested like a folder, with a line for each part.
+// For a folder it is the digest of the lines "digest name", sorted by name, of config.json,
+// tokenizer.json and the weight files with their index, as printed by sha256sum config.json
+// model.safetensors tokenizer.json | sha256sum. Instead of tokenizer.json there may be
+// tokenizer.model, with added_tokens.json and tokenizer_config.json if they exist. The digest of
+// each file is computed once in a process.
 func (c *Checkpoint) Digest() (string, error) { return c.digest() }
 
 func (c *Checkpoint) sum() (string, error) {

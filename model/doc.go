@@ -18,8 +18,8 @@
 // not know; [OpenAny] takes such a GGUF file as a list of matrices. A truncated or inconsistent
 // file matches [ErrMalformed]. No file causes a panic or uses memory out of proportion to its size.
 //
-// Units and tensors of the Llama family have Hugging Face's names, those of all others ggml's: the
-// same model has the same units whatever file it comes from.
+// Units and tensors of the Llama family have Hugging Face's names, and all other families use
+// ggml's: the same model has the same units whatever file it comes from.
 //
 // To add an architecture, write a file like qwen3.go or gemma3.go, and golden scores.
 package model

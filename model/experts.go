@@ -30,8 +30,8 @@ func ggufExperts(g *gguf.File, arch string) Experts {
 	return e
 }
 
-// Least returns the smallest number of experts in a block with which a token can be routed. Of each
-// group llama.cpp compares the two best.
+// Least returns the smallest number of experts in a block with which a token can be routed.
+// llama.cpp compares the two best experts of each group.
 func (e Experts) Least() int {
 	if e.Groups > 1 {
 		return e.Groups * max(2, (e.Used+e.GroupsUsed-1)/e.GroupsUsed)
@@ -58,12 +58,12 @@ var (
 	// ofExperts matches the names of what belongs to experts: their matrices, biases and scales,
 	// the router, and what is added to its scores.
 	ofExperts = regexp.MustCompile(`^blk\.(\d+)\.(?:ffn_\w+_exps|ffn_gate_inp|exp_probs_b\w*)(?:\.|$)`)
-	// ofHidden matches those of them that belong to the features of the hidden state.
+	// ofHidden matches the names among ofExperts that belong to the features of the hidden state.
 	ofHidden = regexp.MustCompile(`norm_exps|gate_inp\.scale`)
 	// byNumber matches tensors that refer to experts by their numbers: a table from tokens to
 	// experts, and matrices that several neighbours share.
 	byNumber = regexp.MustCompile(`tid2eid|_chexps`)
-	// lastOfExperts matches the matrices whose outputs are those of the experts.
+	// lastOfExperts matches the matrices that produce the experts' outputs.
 	lastOfExperts = regexp.MustCompile(`_down_exps\.weight$`)
 )
 
@@ -84,8 +84,8 @@ func (e Experts) Entries(t gguf.Tensor) (block int, ok bool, err error) {
 	return block, true, err
 }
 
-// ExpertOutputs lists the stacks of matrices whose outputs are those of the experts, one for each
-// block that has a mixture.
+// ExpertOutputs lists the stacks of matrices that produce the experts' outputs, one for each block
+// that has a mixture.
 func (c Config) ExpertOutputs() []Module {
 	return slices.DeleteFunc(c.Matrices(), func(m Module) bool { return m.Count != c.Experts.Count || !lastOfExperts.MatchString(m.Tensor) })
 }

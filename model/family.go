@@ -9,7 +9,7 @@ import (
 // families lists the supported architectures, each defined in a file of its own.
 var families = []*family{&llama, &mistral, &qwen2, &qwen3, &gpt2, &gemma3}
 
-// family describes how the models of an architecture differ from those of others.
+// family describes what sets the models of an architecture apart.
 type family struct {
 	name  string // model_type in config.json
 	class string // class in transformers
@@ -32,7 +32,7 @@ type family struct {
 	parse func(data []byte) (Config, error)
 	json  func(c Config) (ordered.Object, error)
 
-	folder   *folder                      // names in Hugging Face folders; nil: those of the model
+	folder   *folder                      // names in Hugging Face folders; nil: the model's own names
 	metadata func(m *ggufMeta, c *Config) // completes a configuration read from a GGUF file; nil: nothing to do
 	// Sets keys of GGUF files that only the family has; nil: there are none.
 	keys func(c Config, set func(key string, value any))
@@ -48,7 +48,7 @@ func familyOf(name string) *family {
 	return nil
 }
 
-// family returns the family of a model; that of Llama without an architecture.
+// family returns the family of a model, or the Llama family if it names no architecture.
 func (c Config) family() *family {
 	if f := familyOf(c.Arch); f != nil {
 		return f

@@ -48,7 +48,7 @@ func (f *folder) prefixOf(part string) string {
 	return f.prefix
 }
 
-// LikeLlama reports whether folders of the architecture name their tensors as those of Llama.
+// LikeLlama reports whether folders of the architecture name their tensors as Llama does.
 func (c Config) LikeLlama() bool { return c.family().names == &llamaNames }
 
 // rename gives the tensors of a folder the names of the model.

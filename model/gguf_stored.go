@@ -21,8 +21,8 @@ func (c *Checkpoint) ForOllama() bool { return c.ollama || c.pictures }
 // is a folder. It must not be changed, and is valid until the checkpoint is closed.
 func (c *Checkpoint) Parts() []*gguf.File { return c.parts }
 
-// GGUFPath returns the path of the GGUF file of the model, of several that of the first; "" if it is a
-// folder.
+// GGUFPath returns the path of the model's GGUF file, or of its first part if it has several. It
+// returns "" for a folder.
 func (c *Checkpoint) GGUFPath() string {
 	if c.parts == nil {
 		return ""

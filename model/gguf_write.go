@@ -36,9 +36,9 @@ func (c Config) PairedRows(module string) func(r int) int {
 	}
 }
 
-// WriteWidths sets the keys of an architecture for the widths that all blocks share, where they are
-// not those of the model was. The width of a head then has to be stored, since it is no longer the
-// hidden size divided by the number of heads.
+// WriteWidths sets the keys of an architecture for the widths that all blocks share, where they
+// differ from the widths in was. The width of a head then has to be stored, since it is no longer
+// the hidden size divided by the number of heads.
 func (c Config) WriteWidths(m *gguf.Metadata, arch string, was Config) {
 	set := func(key string, n int) { m.Set(arch+"."+key, uint32(n)) }
 	if c.FFN != was.FFN {

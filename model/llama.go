@@ -29,7 +29,7 @@ var llama = family{
 	},
 }
 
-// llamaNames are those of Hugging Face for Llama and the families that were built like it.
+// llamaNames are Hugging Face's names for Llama and the families that were built like it.
 var llamaNames = names{
 	block: "model.layers.%d.",
 	outside: map[string]string{

@@ -32,7 +32,7 @@ var (
 // names are what a naming calls the parts that ggml calls otherwise.
 type names struct {
 	inside, outside map[string]string // parts in a block, and outside the blocks
-	block           string            // format of the part of a name before that of a part in a block
+	block           string            // format of the prefix that names in a block have
 }
 
 // ggml names all parts as GGUF files do.

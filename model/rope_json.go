@@ -59,7 +59,7 @@ func (j *configJSON) rope(c *Config) error {
 	case "dynamic": // changes the frequencies only beyond MaxPositions
 	case "linear":
 		c.RopeScaling = &RopeScaling{Type: kind, Factor: or(r.Factor, 0)}
-	case "llama3": // the defaults are those of Llama 3.1, as in llama.cpp's converter
+	case "llama3": // with the defaults of Llama 3.1, as in llama.cpp's converter
 		c.RopeScaling = &RopeScaling{
 			Type: kind, Factor: or(r.Factor, 8), LowFreqFactor: or(r.Low, 1), HighFreqFactor: or(r.High, 4), OriginalMaxPositions: cmp.Or(positions, 8192),
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/paretopress/paretopress/model"
 )
 
-// TopChannels returns the n channels, or KV heads, of largest importance, in ascending order; ties go
-// to the first. Those of a narrower sub-block are a subset of those of a wider one. n is at most
+// TopChannels returns the n channels, or KV heads, of largest importance, in ascending order; ties
+// go to the first. So a narrower sub-block keeps a subset of what a wider one keeps. n is at most
 // len(importance).
 func TopChannels(importance []float64, n int) []int {
 	keep := Order(importance)[:n]
@@ -57,10 +57,10 @@ func OutputImportance(gram []float32, last model.Weights, n int) ([]float64, err
 const importanceRows = 64
 
 // Importance returns the importance of each channel of a gated MLP, from its weights alone: the
-// range (peak-to-peak magnitude) of the channel's row of gate plus that of its row of up [channels
-// x hidden]. A few large weights say more about a channel than its norm.
+// range (peak-to-peak magnitude) of the channel's row of gate plus the range of its row of up
+// [channels x hidden]. A few large weights say more about a channel than its norm.
 //
-// The measure is that of P. Martra, OptiPFair (maximum absolute weight, later peak-to-peak
+// The measure comes from P. Martra, OptiPFair (maximum absolute weight, later peak-to-peak
 // magnitude; https://github.com/peremartra/llama-glu-expansion-pruning), where products of norms
 // fail. They fail here too: SmolLM2-135M with 1280 of 1536 channels in layers 5 to 14 has KL 0.15
 // by ranges, 0.83 by the product of the norms in gate, up and down, 0.41 with its first channels,
@@ -94,9 +94,10 @@ func Importance(gate, up model.Weights) ([]float64, error) {
 // alone: the squared norm of the columns of o [hidden x Heads·HeadDim] for its query heads.
 //
 // Weights say little of heads. The KL of SmolLM2-135M without one KV head of a layer, summed over
-// the layers, is 0.51 if [OutputImportance] chooses it, 1.55 by this norm, 3.4 by that of o·v, 2.3 at
-// random and 0.47 at best, on one window of 256 tokens. Of six measures of the weights, two were
-// slightly better there (1.45, 1.49) and clearly worse on the builtin model (0.68 beside 0.47).
+// the layers, is 0.51 if [OutputImportance] chooses it, 1.55 by this norm, 3.4 by the norm of o·v,
+// 2.3 at random and 0.47 at best, on one window of 256 tokens. Two of six measures of the weights
+// were slightly better there (1.45, 1.49) and clearly worse on the builtin model (0.68 beside
+// 0.47).
 //
 // It returns an error if a weight is not finite. n must divide the columns.
 func HeadImportance(o model.Weights, n int) ([]float64, error) {

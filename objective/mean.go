@@ -18,7 +18,7 @@ func (m Mean) Text(decimals int) string {
 }
 
 // MeanOf returns the mean over tokens, given the sum and the number of tokens of each window. The
-// standard error is that of a ratio estimator; for windows of one length it is the standard
+// standard error treats the mean as a ratio estimator; for windows of one length it is the standard
 // deviation of the windows' means over the square root of their number. It is 0 for a single
 // window.
 func MeanOf(sums []float64, tokens []int) Mean {

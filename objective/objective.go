@@ -107,7 +107,7 @@ type Sums struct {
 // Scores returns the sums in the form that [Map] takes.
 func (s Sums) Scores() Scores[[]float64] { return Scores[[]float64](s) }
 
-// StdErrors holds the standard error of each objective. Its keys go next to those of [Scores].
+// StdErrors holds the standard error of each objective. Its keys go next to the keys of [Scores].
 type StdErrors struct {
 	KLErr  float64 `json:"kl_err"`
 	NLLErr float64 `json:"nll_err"`

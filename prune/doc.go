@@ -12,10 +12,11 @@
 // Magnitude pruning removes the smallest weights of the whole matrix. SparseGPT (E. Frantar and D.
 // Alistarh, SparseGPT: Massive Language Models Can Be Accurately Pruned in One-Shot, arXiv
 // 2301.00774) removes in each block of 128 columns the weights with the smallest w²/U_jj², over all
-// rows of the block, and lets the later columns absorb the error, including that of rounding to 16
-// bits. Blocks share the removals by cumulative rounding. Wanda (M. Sun, Z. Liu, A. Bair and J. Z.
-// Kolter, A Simple and Effective Pruning Approach for Large Language Models, arXiv 2306.11695)
-// removes in each row the weights with the smallest |w|·‖x_j‖ and leaves the others unchanged.
+// rows of the block, and lets the later columns absorb the error, including the error of rounding
+// to 16 bits. Blocks share the removals by cumulative rounding. Wanda (M. Sun, Z. Liu, A. Bair and
+// J. Z. Kolter, A Simple and Effective Pruning Approach for Large Language Models, arXiv
+// 2306.11695) removes in each row the weights with the smallest |w|·‖x_j‖ and leaves the others
+// unchanged.
 //
 // [LowRank] adds a product of low rank to a sparse matrix.
 //

@@ -16,9 +16,9 @@ import (
 // numbers as a matrix of that sparsity keeps. Both are first fitted to one another, with weights
 // scaled by the root mean squares of their inputs; then SparseGPT prunes what the product leaves.
 //
-// The decomposition is that of S. Zhang and V. Papyan, OATS: Outlier-Aware Pruning Through Sparse and
-// Low Rank Decomposition, arXiv 2409.13652, who keep the weights of its sparse part as they are. With
-// SparseGPT the error of the outputs is less than half of that.
+// The decomposition comes from S. Zhang and V. Papyan, OATS: Outlier-Aware Pruning Through Sparse
+// and Low Rank Decomposition, arXiv 2409.13652, who keep the weights of its sparse part as they
+// are. With SparseGPT the error of the outputs is less than half of that.
 type LowRank struct{ sparsity Spec }
 
 const (
@@ -57,7 +57,8 @@ func (l LowRank) split(rows, cols int) (rank, sparse int) {
 	return rank, kept - rank*(rows+cols)
 }
 
-// Bytes returns the size of a rows x cols matrix at this level: that of a pruned one.
+// Bytes returns the size of a rows x cols matrix at this level, which equals the size of a pruned
+// matrix.
 func (l LowRank) Bytes(rows, cols int) int64 {
 	rank, sparse := l.split(rows, cols)
 	return packed.BitmaskBytes(rows, cols, int64(sparse)) + packed.LowRankBytes(rows, cols, rank)

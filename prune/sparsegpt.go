@@ -52,7 +52,7 @@ type sparseGPT struct {
 	mask []bool   // keep of a block
 }
 
-// padding is the key of rows beyond the matrix: larger than that of any number.
+// padding is the key of rows beyond the matrix. It is larger than the key of any number.
 const padding = 1<<31 - 1
 
 // Begin chooses the weights of a block to keep: those with the largest |w|/U_jj, which has the same

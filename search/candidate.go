@@ -132,8 +132,8 @@ func (s *Space) BitsPerWeight(c Candidate) float64 {
 }
 
 // Config returns c as pairs of unit and level in the order of the space, including dense units. A
-// unit of several modules has one pair for each module. Of a sub-block and the units inside it,
-// only those that count are included.
+// unit of several modules has one pair for each module. A sub-block and the units inside it are
+// included only where their levels count.
 func (s *Space) Config(c Candidate) [][2]string {
 	lines := make([][2]string, 0, len(c))
 	for i, l := range c {

@@ -18,8 +18,8 @@ import (
 // 2000) whose region is measured in units that change.
 //
 // Several targets share their windows. They take turns in their steps, and after each step all of
-// them try what a table gives that is corrected by the slopes of their neighbours: where it
-// misjudges a unit, it does so at every size.
+// them try what a table gives that is corrected by the slopes of their neighbours: a table that
+// misjudges a unit misjudges it at every size.
 type guided struct {
 	space  *Space
 	table  *Table

@@ -46,7 +46,7 @@ var kinds = []kind{
 		Stages: []Stage{{16, 2048}, {4, 16384}, {1, 131072}}, Generations: 150}},
 	{Drop, removesUnits, true, TargetDrop, Schedule{Initial: Stage{64, 2048}, Offspring: 32, Flips: 3,
 		Stages: []Stage{{2, 2048}, {1, 32768}}}},
-	// EvoPress has no such spaces: the schedules are those of the most similar ones.
+	// EvoPress has no such spaces: the schedules come from its most similar spaces.
 	{Width, removesNothing, true, TargetBits, Schedule{Initial: Stage{64, 2048}, Offspring: 32, Flips: 3,
 		Stages: []Stage{{2, 2048}, {1, 32768}}, Generations: 150}},
 	{Joint, removesNothing, false, TargetBits, Schedule{Initial: Stage{64, 2048}, Offspring: 128, Flips: 3,

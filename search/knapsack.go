@@ -92,7 +92,7 @@ func (s *Space) pack(m measure, set bound, cost [][]float64, states int64, c Can
 }
 
 // sizes returns the size of each level of the units of a bound, the room that is left for them, and
-// their greatest common divisor. Sizes are above that of the unit's smallest level, or above nothing
+// their greatest common divisor. Sizes are counted from the unit's smallest level, or from zero
 // where a sub-block can be dropped.
 func (s *Space) sizes(m measure, set bound) (sizes [][]int64, room, step int64) {
 	sizes, room = make([][]int64, len(set.units)), set.limit

@@ -6,16 +6,16 @@ import (
 	"gonum.org/v1/gonum/mat"
 )
 
-// Place says where a unit is in a model. Costs misjudge units of a role alike, and those of near
-// blocks.
+// Place says where a unit is in a model. Costs misjudge units in similar ways if they have the same
+// role or lie in nearby blocks.
 type Place struct {
 	Role  string // such as ffn_down
 	Block int
 }
 
-// Standard deviations of the factors by which costs misjudge the units of a role, of a block and
-// single ones, and the number of blocks over which those of blocks are alike; found with
-// SmolLM2-135M.
+// Standard deviations of the factors by which costs misjudge the units of a role, the units of a
+// block and single units, and the number of blocks over which the factors of blocks are alike;
+// found with SmolLM2-135M.
 const (
 	roleSpread  = 0.2
 	blockSpread = 0.2

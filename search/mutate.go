@@ -21,7 +21,7 @@ type mover struct {
 func newMover(s *Space, flips int, across bool) *mover {
 	v := &mover{space: s, m: s.conserved(), groups: s.groups(), group: make([]int, len(s.Units)), flips: flips}
 	v.across = across && len(v.groups) > 1
-	v.unequal = s.unequal() && (!s.Loose || !v.across) // there, trades do the same
+	v.unequal = s.unequal() && (!s.Loose || !v.across) // there, trades reach them
 	for g, units := range v.groups {
 		for _, u := range units {
 			v.group[u] = g

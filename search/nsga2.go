@@ -198,7 +198,7 @@ func (n *nsga2) survive(all []individual) {
 	}
 }
 
-// rank returns the indices of individuals by non-domination rank, those of a rank by crowding
+// rank returns the indices of individuals by non-domination rank, and within a rank by crowding
 // distance, the loneliest first.
 func (n *nsga2) rank(all []individual) []int {
 	points := make([][]float64, len(all))
@@ -227,7 +227,7 @@ func (n *nsga2) rank(all []individual) []int {
 }
 
 // crowding returns the crowding distance of each point of a front: the perimeter of the box between
-// its neighbours, relative to that of the front; infinite at the ends.
+// its neighbours, relative to the box around the whole front; infinite at the ends.
 func crowding(points [][]float64, front []int) map[int]float64 {
 	distance := make(map[int]float64, len(front))
 	for k := range points[front[0]] {

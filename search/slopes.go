@@ -17,8 +17,8 @@ type slopes interface {
 	predict(parent Candidate) [][]float64
 	// curvature returns what a switch costs beside its slope.
 	curvature(parent Candidate, slope [][]float64) [][]float64
-	// move returns the slopes at next, given those at c and the factor by which the curvature exceeds
-	// that of the table.
+	// move returns the slopes at next, given the slopes at c and the factor by which the curvature
+	// exceeds the table's curvature.
 	move(slope [][]float64, c, next Candidate, factor float64) [][]float64
 	// least returns the number of units that must change for the noise to let a gain through.
 	least() float64
@@ -58,8 +58,8 @@ func (g byGradient) move(slope [][]float64, c, next Candidate, factor float64) [
 
 // byErrors takes slopes from the gradient at the parent without the weights of other levels. The
 // evaluator gives, for each unit, the slope towards the weights without any error. The error of
-// another level has a part in common with that of the present one, which the table knows, and a
-// rest that the gradient does not favour. Searches end at the same KL divergence as with
+// another level has a part in common with the error of the present level, which the table knows,
+// and a rest that the gradient does not favour. Searches end at the same KL divergence as with
 // byGradient.
 type byErrors struct{ byGradient }
 

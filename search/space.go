@@ -40,9 +40,9 @@ type Unit struct {
 	// unit.
 	Modules []string `json:"modules,omitempty"`
 	// Within, if above 0, says that the unit lies inside the sub-block that stands this many places
-	// before it in Space.Units. Its level only counts while the sub-block has its first level, dense.
-	// The sub-block itself has no weights and its first level no bytes, since these are those of the
-	// units inside it.
+	// before it in Space.Units. Its level only counts while the sub-block has its first level,
+	// dense. The sub-block itself has no weights and its first level no bytes, since the units
+	// inside it account for both.
 	Within int `json:"within,omitempty"`
 }
 

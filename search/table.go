@@ -172,7 +172,7 @@ func (t *Table) slope(c Candidate) [][]float64 {
 }
 
 // move returns the slope at next, given the slope at c and the factor by which the curvature
-// exceeds that of the table. Only units that changed have another slope.
+// exceeds the table's curvature. Only units that changed have another slope.
 func (t *Table) move(slope [][]float64, c, next Candidate, factor float64) [][]float64 {
 	return t.each(func(u, i int) float64 {
 		a, b := c[u], next[u]

@@ -231,7 +231,7 @@ func (s *Space) Meets(t Target, c Candidate) bool {
 	return err == nil && slices.ContainsFunc(goals, func(g goal) bool { return s.meets(g, c) })
 }
 
-// goalsOf returns the goals that all meet a target, the first of them that of goal.
+// goalsOf returns all goals that meet a target. The first is the one that [Space.goal] returns.
 func (s *Space) goalsOf(t Target) ([]goal, error) {
 	if s.drops() && t.Kind == TargetDrop {
 		return s.dropGoals(t)

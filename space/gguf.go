@@ -55,8 +55,8 @@ func GGUFLevel(job jobs.Run, m model.Module, t packed.GGMLType) (level.Level, er
 	return level.Parse(job.QuantMethod + "-" + t.String())
 }
 
-// addDeployable adds a unit with its levels sorted from the largest to the smallest. Of levels with
-// the same size it keeps the first. unfit is the reason to report if the unit has no levels.
+// addDeployable adds a unit with its levels sorted from the largest to the smallest. If levels have
+// the same size, it keeps the first. unfit is the reason to report if the unit has no levels.
 func addDeployable(s *search.Space, u search.Unit, unfit error) error {
 	if len(u.Levels) == 0 {
 		return fmt.Errorf("space: --types: none applies to %s: %w", u.Name, unfit)

@@ -1,6 +1,6 @@
 // Package space says what a job searches on a model: the units, the levels that each may take with
 // their bytes, and the target. A kind of space is a file. Levels of a deployable job have the sizes
-// that they get in the runtime's file, and those of other jobs the bytes of a bank.
+// that they get in the runtime's file, and levels of other jobs have their sizes in a bank.
 //
 // A space is plain data. Which candidates of it are looked at belongs in package search, how levels
 // are made in package level.
@@ -19,8 +19,8 @@ import (
 	"github.com/paretopress/paretopress/search"
 )
 
-// Of returns the space that a job searches on a model, and the target of the search: that of the
-// job without the bytes that healing will store beside the levels. Errors of the job are
+// Of returns the space that a job searches on a model, and the target of the search: the job's
+// target minus the bytes that healing will store beside the levels. Errors of the job are
 // [fault.ErrJob].
 func Of(ck *model.Checkpoint, job jobs.Run) (*search.Space, search.Target, error) {
 	sizes, err := SizesOf(ck, job)

@@ -30,8 +30,8 @@ func searchTarget(s *search.Space, asked search.Target, beside int64) (search.Ta
 }
 
 // besideBytes returns the number of bytes that healing stores beside the levels of any candidate of
-// a job, since quantized levels take in no changes but those of their scales. For a GGUF file it is
-// the size of the adapter's file.
+// a job, since quantized levels can only absorb changes to their scales. For a GGUF file it is the
+// size of the adapter's file.
 func besideBytes(ck *model.Checkpoint, job jobs.Run) (int64, error) {
 	if job.Heal == "" || !job.Quantizes() || job.HealMethod == string(sparseft.Scales) {
 		return 0, nil

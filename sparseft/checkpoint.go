@@ -135,7 +135,7 @@ func Restore(targets []TargetModule, o Options, data []byte) (*Trainer, error) {
 	return t, nil
 }
 
-// restore replaces the state with that of a checkpoint.
+// restore replaces the trainer's state with the state in a checkpoint.
 func (t *Trainer) restore(data []byte) error {
 	const version = len(checkpointMagic) - 1
 	switch {

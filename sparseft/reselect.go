@@ -33,8 +33,8 @@ type change struct {
 	grown   []int32 // indices that were not in it, ascending
 }
 
-// propose proposes to drop n weights and to grow those of the sorted candidates that would then not
-// be in the support. It grows no more weights outside the mask than may be regrown.
+// propose proposes to drop n weights and to grow the sorted candidates that would then lie outside
+// the support. It grows no more weights outside the mask than may be regrown.
 func (s *sparse) propose(n int, candidates []scored) *proposal {
 	p := &proposal{drop: s.lowest(n), grow: make([]scored, 0, len(candidates))}
 	stays := NewMask(s.total)

@@ -88,7 +88,7 @@ func (s *scales) update(m *stepParams) {
 	s.rescale()
 }
 
-// rescale sets the trained weights to those of the present δ.
+// rescale recomputes the trained weights from the present δ.
 func (s *scales) rescale() {
 	now := make([]float32, len(s.delta))
 	for i, d := range s.delta {

@@ -25,7 +25,7 @@ func (s scored) value() float32 {
 }
 
 // top keeps the k smallest values that it is offered, in the order of the offers. The smallest
-// values are those of highest score.
+// values have the highest scores.
 type top struct {
 	k       int
 	list    []scored // up to 2k

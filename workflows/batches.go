@@ -59,7 +59,7 @@ func (b *batches) build(ctx workflow.Context, ask string, only [2]int, label str
 			_, err = build(ctx, b.tuning, label+" levels", ranges, payload.BuildLevelsInput{Folder: b.folder, Ask: ask, Candidates: only, Shared: b.shared})
 			done = true
 		})
-		// The error of a cancelled ctx is that of build.
+		// If ctx is cancelled, build returns the error.
 		_ = workflow.Await(ctx, func() bool { return done || b.paused() || b.stopped() })
 		interrupted := !done
 		cancel()

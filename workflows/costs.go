@@ -15,7 +15,7 @@ func (p *pipeline) costs(ctx workflow.Context) error {
 	if len(ranges) == 0 && len(samples) == 0 {
 		return nil
 	}
-	p.status.BankID = "" // its workflow has ended: the activities are those of this one
+	p.status.BankID = "" // the bank's workflow has ended, so this workflow runs the activities
 	if err := p.enter(ctx, payload.PhaseBank); err != nil {
 		return err
 	}

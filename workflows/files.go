@@ -10,7 +10,8 @@ import (
 
 // early writes the files of the best candidates so far, before the run knows what they are worth:
 // the first ones come from the costs of levels alone. Only a search that has an answer at any time
-// does so. If a file cannot be written now, the run goes on, and says so again at its end.
+// writes early files. If a file cannot be written now, the run goes on, and says so again at its
+// end.
 func (p *pipeline) early(ctx workflow.Context) error {
 	if p.status.Pick == nil || p.status.Prepared.Files == 0 || p.control.Stop {
 		return nil

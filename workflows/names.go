@@ -88,8 +88,8 @@ const (
 // which can be resumed.
 const ErrCandidateFailed = "CandidateFailed"
 
-// ErrLost is the type of the error of an activity that finds no more in the store what the machine
-// with the job's folder had put there. That machine does so again when the job is started anew.
+// ErrLost is the error type of an activity that no longer finds in the store what the machine with
+// the job's folder had put there. That machine uploads it again when the job is restarted.
 const ErrLost = "Lost"
 
 // ErrStopped is the type of the error of an activity whose worker was stopped while it ran. The
@@ -114,7 +114,7 @@ func Failed(err error) error {
 	return temporal.NewApplicationErrorWithCause(err.Error(), ErrCandidateFailed, err)
 }
 
-// Later returns err as that of a server that may answer at another time; see [ErrUnavailable].
+// Later marks err as coming from a server that may answer at another time; see [ErrUnavailable].
 func Later(err error) error {
 	return temporal.NewApplicationErrorWithCause(err.Error(), ErrUnavailable, err)
 }

@@ -15,8 +15,8 @@ import (
 const Lead = 250 * time.Millisecond
 
 // EndsSoon tells the worker of an activity that it will end within about [Lead], so that the worker
-// asks for another one already. An activity that says nothing does so when it returns, before the
-// server has its result.
+// asks for another one already. If an activity never calls it, the worker asks when the activity
+// returns, before the server has its result.
 func EndsSoon(ctx context.Context) {
 	if tell, ok := ctx.Value(endsSoonKey{}).(func()); ok {
 		tell()

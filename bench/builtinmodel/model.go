@@ -48,7 +48,7 @@ func firstWeights(c model.Config, seed uint64) []sparseft.TargetModule {
 	return targets
 }
 
-// readWeights replaces initial weights by those of a model.
+// readWeights replaces the initial weights with the weights of the model in a folder.
 func readWeights(folder string, targets []sparseft.TargetModule) error {
 	ck, err := model.Open(folder)
 	if err != nil {

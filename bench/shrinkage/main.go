@@ -23,8 +23,8 @@ import (
 	"github.com/paretopress/paretopress/model"
 )
 
-// strength is what is added to the diagonal, as a fraction of each element: a constant, and a
-// multiple of the number of columns over that of tokens.
+// strength is the amount added to the diagonal, as a fraction of each element: a constant plus a
+// multiple of the ratio of columns to tokens.
 type strength struct{ constant, perToken float64 }
 
 var strengths = []strength{{0, 0}, {0.25, 0}, {0.1, 1}, {0.25, 1}, {0.5, 1}}

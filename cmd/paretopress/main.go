@@ -1,5 +1,5 @@
-// Go's resolver looks names up, also where cgo is on: that of a statically linked glibc loads
-// libraries that only fit where it was built.
+// Use Go's resolver even when cgo is on: the resolver of a statically linked glibc loads libraries
+// that only match the machine it was built on.
 //
 //go:debug netdns=go
 

@@ -109,8 +109,9 @@ func isMedia(data []byte) bool {
 	return slices.Contains([]string{"image", "audio", "video", "font"}, kind)
 }
 
-// usualPattern returns a pattern for the most frequent kind of files that a part of --text found,
-// if not that of a file that is in the way. It is "" if there is no other kind.
+// usualPattern returns a pattern for the most frequent file extension that a part of --text found,
+// ignoring the extension of other, the file that is in the way. It returns "" if there is no other
+// extension.
 func usualPattern(name string, files []found, other found) string {
 	count, most := map[string]int{}, ""
 	for _, f := range files {

@@ -76,8 +76,8 @@ func (r Reading) rows(name string, text []byte) (all []Record, err error) {
 	return all, nil
 }
 
-// newTable returns a table after the names of its columns. Of several separators that give known
-// names, it takes the one that gives most.
+// newTable returns a table positioned after its column names. If several separators give known
+// names, it takes the one that gives the most columns.
 func newTable(name string, text []byte) (*table, error) {
 	var best *table
 	var unknown []string
@@ -132,7 +132,7 @@ func (t *table) read(from int) {
 	t.rows = t.reader(from)
 }
 
-// skip does so if the next row is another one.
+// skip moves to the row at an offset, unless that row is already the next one.
 func (t *table) skip(to int) {
 	if t.offset() != to {
 		t.read(to)

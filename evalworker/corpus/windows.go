@@ -6,8 +6,8 @@ import (
 )
 
 // Windows are pieces of a text that all have the same length L in tokens, with their numbers:
-// window i of a text holds its tokens [i·L, (i+1)·L). Of a file of instructions, each is a window
-// of at most L tokens.
+// window i of a text holds its tokens [i·L, (i+1)·L). In a file of instructions, each instruction
+// is a window of at most L tokens.
 type Windows struct {
 	Numbers []int
 	Tokens  [][]int32

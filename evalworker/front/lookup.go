@@ -214,7 +214,7 @@ func (f Front) within(bytes float64) (best Model, err error) {
 			if measured && m.HeldOut == nil || float64(m.Bytes) > bytes {
 				continue
 			}
-			// Of models that nothing was measured of, the largest.
+			// Among models without measurements, the largest wins.
 			if !found || m.kl < best.kl || m.kl == best.kl && m.Bytes > best.Bytes {
 				best, found, searched = m, true, p.searched()
 			}

@@ -51,10 +51,11 @@ func imatrixDigest(data []byte) string {
 	return durable.Digest(data)
 }
 
-// parseImatrix returns the mean squares that a file gives of what the modules of a model read: for
-// each matrix of a stack its own. An expert that the file's text did not reach has the mean of the
-// others. lacks has the tensors in blocks that the file does not know. They are rounded as if all
-// inputs were alike, as llama-quantize does it, and so is the head, which few files have.
+// parseImatrix reads the mean squares of each module's inputs from an importance file, with one
+// list for each matrix of a stack. An expert that the file's text did not reach gets the mean of
+// the other experts. lacks lists the tensors in blocks that the file does not cover. As in
+// llama-quantize, they are rounded as if all inputs were alike, and so is the head, which few files
+// cover.
 func parseImatrix(name string, data []byte, c model.Config) (squares map[string][][]float64, lacks []string, err error) {
 	f, err := imatrix.Parse(data)
 	if err != nil {

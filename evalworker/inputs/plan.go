@@ -15,8 +15,9 @@ import (
 )
 
 // CalibrationVersion identifies the way in which Hessians are collected: from inputs of the dense
-// model in all blocks, so that blocks do not depend on one another. EvoPress's pruning does the
-// same; its quantization calibrates each block on the output of the quantized blocks before it.
+// model in all blocks, so that blocks do not depend on one another. EvoPress's pruning also uses
+// dense inputs; its quantization calibrates each block on the output of the quantized blocks before
+// it.
 const CalibrationVersion = "dense/1"
 
 // Plan returns the run that an open job makes in a folder, before anything is written there, and

@@ -98,8 +98,9 @@ type rowSample struct {
 	together bool
 }
 
-// sampleOf returns the sample of a module with the given number of rows. Of embeddings and head it
-// has all rows of the tokens in a text, which have most of the changes, and some others.
+// sampleOf returns the sample of a module with the given number of rows. For the embeddings and the
+// head, the sample holds the row of every token in the text, since these rows account for most of
+// the change, and some other rows.
 func sampleOf(module string, rows int, text [][]int32) rowSample {
 	h := fnv.New64a()
 	h.Write([]byte(module)) // never fails

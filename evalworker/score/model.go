@@ -40,8 +40,8 @@ type Input struct {
 
 	Evaluator string // engine or another of evalworker.Options; empty: the engine if it knows the model
 
-	// Of a point of a run, see [OfRun]: the text, and the size and bits a weight as the run counts
-	// them.
+	// Set for a point of a run, see [OfRun]: the run's text, and the size and bits a weight as the
+	// run counts them.
 	own     corpus.Windows
 	asBytes bool // the run asks questions as [corpus.AsBytes] says
 	bytes   int64

@@ -59,9 +59,9 @@ func (s *script) encode(openings []string) {
 	}
 }
 
-// conversation returns what the model's chat template puts before a question, between it and its
-// answer, and between that and the next question; nil if it has none that does so. The error is
-// that of a template that fails.
+// conversation returns the text that the model's chat template puts before a question, between the
+// question and its answer, and between the answer and the next question. It returns nil if the
+// model has no template that puts text in all three places, and an error if the template fails.
 func conversation(v *tokenizer.Vocabulary) ([]string, error) {
 	if v.ChatTemplate == "" {
 		return nil, nil

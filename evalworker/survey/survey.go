@@ -145,8 +145,8 @@ func sortLevels(levels []report.SurveyLevel) {
 	slices.SortStableFunc(levels, func(a, b report.SurveyLevel) int { return cmp.Or(cmp.Compare(a.Bits, b.Bits), cmp.Compare(a.KL, b.KL)) })
 }
 
-// markLevels marks the levels that a search has use for, in a sorted list. A level is
-// dominated if another one costs no more and is no larger. Of the others, the menu has those on the
+// markLevels marks the levels that a search has use for, in a sorted list. A level is dominated if
+// another one costs no more and is no larger. The menu holds the remaining levels that lie on the
 // lower convex hull: for every price of a byte, one of them is the best choice.
 func markLevels(levels []report.SurveyLevel) {
 	var hull []int

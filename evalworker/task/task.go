@@ -24,8 +24,8 @@ type Tokens struct {
 	Starts  []int     // index of the text's first token in each window, at least 1
 }
 
-// Encode returns the tokens of all choices. Of a choice with more than limit tokens it leaves out
-// the first ones.
+// Encode returns the tokens of all choices. A choice with more than limit tokens loses its first
+// tokens.
 func (t Task) Encode(encode func(text []byte) []int32, limit int) Tokens {
 	var out Tokens
 	for _, q := range t {

@@ -42,8 +42,8 @@ func WriteExperts(ctx context.Context, ck *model.Checkpoint, in Input, choose fu
 	}, report)
 }
 
-// checkExperts reads a file back and compares it with its source: tensors with an entry for each
-// expert have those of the experts that were kept, and the others are the same.
+// checkExperts reads a file back and compares it with its source. Tensors with an entry for each
+// expert must hold the entries of the kept experts, and all other tensors must be unchanged.
 func checkExperts(source *model.Checkpoint, path string, keep map[int][]int) error {
 	all := source.Config().Experts
 	return checkTensors(source, path, func(part, i int) ([]byte, bool) {

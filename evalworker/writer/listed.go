@@ -112,8 +112,9 @@ func checkRounded(source *model.Checkpoint, path string, levels level.Assignment
 	})
 }
 
-// checkTensors reads a file back and compares its tensors with what want returns for those of its
-// source, by part and index, unless that says that they may differ.
+// checkTensors reads a file back and compares each tensor with the data that want returns for the
+// source's tensor, given by part and index. It skips the tensors for which want reports that they
+// may differ.
 func checkTensors(source *model.Checkpoint, path string, want func(part, i int) (data []byte, same bool)) (err error) {
 	written, err := model.OpenAny(path)
 	if err != nil {

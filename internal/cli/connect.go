@@ -80,9 +80,9 @@ func (s *session) named() bool {
 	return !s.here && (s.address != "" || s.profile != "" || s.Getenv("TEMPORAL_ADDRESS") != "" || s.Getenv("TEMPORAL_PROFILE") != "")
 }
 
-// external reports whether jobs go to a Temporal server of the user's: a named one or, unless a
-// server runs on the data folder, that of the default profile of the standard configuration file,
-// which temporal config set writes.
+// external reports whether jobs go to the user's own Temporal server: either one that the user
+// named or, unless a server runs on the data folder, the one in the default profile of the standard
+// configuration file, which temporal config set writes.
 func (s *session) external() bool {
 	if s.here {
 		return false

@@ -21,7 +21,8 @@ func escapedPath(data []byte, unreadable bool) int {
 	return findEscape(&doc, unreadable)
 }
 
-// findEscape does so for a node and those below it.
+// findEscape returns the line of the first such Windows path in a YAML node or its descendants, or
+// 0; see [escapedPath].
 func findEscape(n *yaml.Node, all bool) int {
 	if n.Kind == yaml.ScalarNode && n.Style&yaml.DoubleQuotedStyle != 0 {
 		parts := strings.Split(strings.ReplaceAll(n.Value, backslash+backslash, ""), backslash)

@@ -224,8 +224,8 @@ func (k jobKind) checkOut(folder string, models []string) error {
 	return nil
 }
 
-// locateResumed reads the id from the folder of an earlier job. Of the job's flags, which are bound
-// in of, only those named in but may be given as well.
+// locateResumed reads the id from the folder of an earlier job. The flag set of holds the job's
+// flags; the user may give only the ones listed in but.
 func (s *session) locateResumed(k jobKind, flags, of *pflag.FlagSet, out string, but ...string) (jobLocation, error) {
 	var bad []string
 	flags.Visit(func(f *pflag.Flag) {

@@ -121,8 +121,8 @@ func matricesOf(ck *model.Checkpoint) ([]matrixReport, error) {
 // inBlock matches the number of a block in the name of a unit.
 var inBlock = regexp.MustCompile(`\.\d+\.`)
 
-// printMatrices prints a row for the matrices of all blocks that are alike. Those of other types
-// follow at once.
+// printMatrices prints one row for matrices that are alike in all blocks. Matrices of the same name
+// but another type get the rows directly below it.
 func (s *session) printMatrices(list []matrixReport) {
 	type kind struct {
 		matrixReport

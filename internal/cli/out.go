@@ -65,8 +65,8 @@ func replaces(data, old []byte) bool {
 	return bytes.HasPrefix(old, data[:min(len(data), headBytes)])
 }
 
-// exportName returns the name, without its ending, of a file that is exported to a folder: that of
-// the model, and a point of a front or a file of levels.
+// exportName returns the name, without its extension, of a file that is exported to a folder. It
+// joins the model's name with the name of a point of a front or of a file of levels.
 func exportName(model, what string) string {
 	name := strings.TrimSuffix(model, ".gguf")
 	if what = strings.TrimPrefix(what, search.TargetSize+"="); what != "" {

@@ -29,8 +29,8 @@ func (s *session) home() string {
 	return ""
 }
 
-// expandHome replaces ~ at the beginning of the paths in flags by the home folder. A shell does so
-// in --out ~/x, but neither in --out=~/x nor in a job file.
+// expandHome replaces ~ at the beginning of the paths in flags by the home folder. A shell expands
+// it in --out ~/x, but neither in --out=~/x nor in a job file.
 func (s *session) expandHome(flags *pflag.FlagSet) (err error) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		value := f.Value.String()
@@ -59,7 +59,8 @@ func (s *session) expandHome(flags *pflag.FlagSet) (err error) {
 	return err
 }
 
-// expandJob does the same in a job, whose flags bind adds.
+// expandJob replaces ~ at the beginning of a job's paths by the home folder. bind adds the job's
+// flags to a flag set.
 func expandJob[T jobs.Run | jobs.Training | jobs.Subnets](s *session, job *T, bind func(*pflag.FlagSet, *T)) error {
 	flags := pflag.NewFlagSet("job", pflag.ContinueOnError)
 	bind(flags, job)

@@ -63,10 +63,9 @@ func (s *session) hasContent(ctx context.Context, ref, was, digest string) (pinn
 	return ref, now == digest, err
 }
 
-// settleModels compares the models that a user names for a run to be resumed, those of given with
-// the keys, with those that it began with. Where they have moved, the plan gets their new places,
-// and where a branch of the hub has other weights since, the run is not the one that the user
-// wants.
+// settleModels compares the models that a user names when resuming a run (the fields of given that
+// keys lists) with the models that the run began with. If a model has moved, the plan gets its new
+// place. If a branch of the hub now has other weights, the run is not the one that the user wants.
 func (s *session) settleModels(ctx context.Context, p *plan, given *jobs.Run, keys []string) error {
 	at := p.job
 	models, err := namedModels(p.folder, &at, given)

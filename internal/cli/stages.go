@@ -196,7 +196,7 @@ func fileStage(st payload.Status) (at int, part float64, note string) {
 	return at, part, note
 }
 
-// endStage does the same for the way from there to the end.
+// endStage is like [fileStage] for the stages between the first file and the end of the run.
 func endStage(st payload.Status, now time.Time) (at int, part float64, note string) {
 	part, counted := partOf(st.Pending)
 	building := slices.ContainsFunc(st.Pending, func(a payload.Pending) bool { return a.Activity == workflows.ActivityBuildLevels })
@@ -258,8 +258,8 @@ func roundOf(st payload.Status, building bool) float64 {
 	return min(1, build+(1-build)*done/float64(st.Batches))
 }
 
-// healStage does the same for healing, whose points are trained one after the other. Where several
-// mixes compete, half of them go on after each comparison, with twice the steps.
+// healStage is like [fileStage] for healing, whose points are trained one after the other. Where
+// several mixes compete, half of them go on after each comparison, with twice the steps.
 func healStage(h *payload.Healing) (at int, part float64, note string) {
 	if h == nil || h.Total == 0 {
 		return stageHeal, 0, ""

@@ -118,9 +118,9 @@ func (s *session) workbench() *evalworker.Workbench {
 	return w
 }
 
-// withLevels does something with a point of a run. If this machine's bank lacks levels, it does it
-// again with those that others have put into the run's store, or else builds them first: the bank
-// may have been removed.
+// withLevels calls do, which uses a point of a run. If this machine's bank lacks levels, it calls
+// do again with the levels that other machines have put into the run's store, or else builds them
+// first: the bank may have been removed.
 func (s *session) withLevels(ctx context.Context, folder, point string, do func() error) error {
 	lacking := func(err error) bool { return errors.Is(err, evaluator.ErrNoLevel) || errors.Is(err, bank.ErrNotFound) }
 	err := do()
@@ -201,8 +201,8 @@ func (s *session) serveHomeSteps(ctx context.Context, b *backend, folder string)
 	return s.startHome(b)
 }
 
-// startHome starts the worker that carries out the steps of a run with a store which own its
-// folder, if the server of b is not this process's, whose workers do so.
+// startHome starts the worker for those steps of a run with a store that need the run's folder. If
+// b's server runs in this process, its workers already take these steps and nothing is started.
 func (s *session) startHome(b *backend) error {
 	if s.remote == nil || b.workers != nil {
 		return nil

@@ -15,8 +15,8 @@ import (
 	"github.com/paretopress/paretopress/internal/durable"
 )
 
-// An embedded server ends with its command. Of the commands that use it and still have a job, one
-// takes its place, and the others connect to that one.
+// An embedded server ends with its command. One of the commands that use it and still have a job
+// then starts a server in its place, and the others connect to the new one.
 
 // moved reports whether the server that b is connected to has ended for good or is elsewhere now.
 // One that is to stay comes back where it was, as does a cluster.
@@ -31,9 +31,9 @@ func (s *session) moved(b *backend) bool {
 	return ok && now.Address != b.other.Address
 }
 
-// succeed returns the server that takes the place of the one that b is connected to: that of
-// another command, or else this one's own, with workers. It listens on the same ports if they are
-// free, so that workers and pages in a browser find it.
+// succeed returns the server that takes the place of the one that b is connected to: another
+// command's server, or else this command's own, with workers. It listens on the same ports if they
+// are free, so that workers and pages in a browser find it.
 func (s *session) succeed(ctx context.Context, b *backend, workers int) (*backend, error) {
 	o := devserver.Options{Port: portOf(b.other.Address), AnyPort: true}
 	if u, err := url.Parse(b.other.UI); err == nil {

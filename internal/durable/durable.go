@@ -3,8 +3,8 @@
 // A file is written under a temporary name in its own folder, synced, and renamed; the folder is
 // synced as well, so that the name survives a power cut. A crash leaves at most a temporary file,
 // which [Sweep] removes. [Write] replaces an existing file; [Create] and [Publish] never do.
-// [Folder] does the same for a folder of files, and [Finish] does the last steps for a file that
-// takes long to write. [Lock] prevents several processes from writing the same file.
+// [Folder] writes a whole folder of files atomically, and [Finish] does the last steps for a file
+// that takes long to write. [Lock] prevents several processes from writing the same file.
 package durable
 
 import (

@@ -145,7 +145,7 @@ func (f *fetch) download(ctx context.Context, commit string, b blob) error {
 	}
 	defer unlock()
 	if b.whole() {
-		return nil // another process did it
+		return nil // another process has downloaded the file
 	}
 	p, err := openPart(b, f.write)
 	if err != nil {

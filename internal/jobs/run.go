@@ -53,8 +53,8 @@ const (
 
 // Runtimes that a result can be made deployable to.
 const (
-	// llama.cpp: units, including embeddings and head, have ggml types, and sizes are those of the
-	// GGUF file
+	// llama.cpp: units, including embeddings and head, have ggml types, and sizes are counted as in
+	// the GGUF file
 	DeployableGGUF = "gguf"
 	// compressed-tensors formats that vLLM has kernels for; modules that it fuses into one matrix
 	// are one unit
@@ -143,9 +143,9 @@ type Run struct {
 	Memory string `json:"memory,omitempty" yaml:"memory,omitempty"`
 	// Context is the number of tokens that llama.cpp is to keep, with Memory; see [Run.ContextTokens].
 	Context string `json:"context,omitempty" yaml:"context,omitempty"`
-	// CacheTypes are the types of ggml that keys and values may have, in any pair, or those of
-	// vLLM, f16 and fp8. If there are none, both have one of those that every build of the runtime
-	// has on cards.
+	// CacheTypes are the types that keys and values may have, in any pair: ggml's types, or f16 and
+	// fp8 for vLLM. If the list is empty, keys and values share one of the types that every build
+	// of the runtime supports on cards.
 	CacheTypes []string `json:"cache-types,omitempty" yaml:"cache-types,omitempty,flow"`
 	// Method is guided, evopress, nsga2, linas or random.
 	Method string `json:"method" yaml:"method"`
@@ -191,7 +191,7 @@ type Run struct {
 	Bits []int `json:"bits,omitempty,flow" yaml:"bits,omitempty,flow"`
 	// Types are the types of a deployable quant space: ggml types, or dense, int8, smooth-int8, fp8
 	// and layouts such as 4b-g64, which +a8 gives inputs of 8 bits (int8+a8); for transformers also
-	// nf4 and fp4, with dense alone. Of types with equal size, the first is used.
+	// nf4 and fp4, with dense alone. If types have equal size, the first is used.
 	Types []string `json:"types,omitempty,flow" yaml:"types,omitempty,flow"`
 	// Heal says which points to fine-tune at the end: best (the search's answers), size=VALUE (the
 	// best one of at most that size), front (all points with a score on held-out text) or, if it is

@@ -19,7 +19,7 @@ func fma32(x, y, z float32) float32 {
 // first rounding, or if it is below the normal range, where these midpoints are different.
 func settled(s float64) bool {
 	const (
-		tail      = 1<<29 - 1 // bits of the significand beyond those of a normal float32
+		tail      = 1<<29 - 1 // bits of the significand that a normal float32 lacks
 		half      = 1 << 28   // their value halfway between two float32 numbers
 		minNormal = 0x1p-126
 	)

@@ -25,7 +25,7 @@ func ScatterF16(dst []float32, cols int, mask, values []byte, starts []int) {
 	scatter(dst, cols, mask, values, starts, false)
 }
 
-// ScatterBF16 does the same as [ScatterF16] for bfloat16 values.
+// ScatterBF16 is like [ScatterF16] for bfloat16 values.
 func ScatterBF16(dst []float32, cols int, mask, values []byte, starts []int) {
 	scatter(dst, cols, mask, values, starts, true)
 }

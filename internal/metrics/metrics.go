@@ -10,7 +10,7 @@
 //	paretopress_tokens_total                     that candidates were evaluated on
 //	paretopress_levels_built_total
 //	paretopress_activities_total{activity, outcome="completed|failed|cancelled|interrupted"}
-//	temporal_…                                   those of Temporal's SDK, with the names of its dashboards
+//	temporal_…                                   metrics of Temporal's SDK, named as its dashboards expect
 //	go_…, process_…                              memory, processor time, goroutines
 package metrics
 
@@ -68,7 +68,7 @@ func (m *Metrics) Handler() http.Handler {
 	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{})
 }
 
-// Configure has a client and its workers count in m. Several clients may do so.
+// Configure makes a client and its workers record their metrics in m. Several clients may share m.
 func (m *Metrics) Configure(o *client.Options) {
 	o.MetricsHandler = handler{series: m.sdk}
 	o.Interceptors = append(o.Interceptors, &counter{metrics: m})

@@ -17,7 +17,7 @@ func Folder(tb testing.TB) string {
 	return FolderOf(tb, Model{Layers: 2, Hidden: 32, Heads: 4, KVHeads: 2, HeadDim: 8, FFN: 64})
 }
 
-// FolderOf returns a new folder with a model like that of [Folder] in the given dimensions.
+// FolderOf is like [Folder], but the model has the given dimensions.
 func FolderOf(tb testing.TB, m Model) string {
 	tb.Helper()
 	m.Arch, m.Vocab, m.NormEps, m.Theta, m.Tied, m.Positions = "llama", 256, 1e-5, 10000, true, 64

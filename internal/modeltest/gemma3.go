@@ -35,7 +35,7 @@ func (t *Model) gemma3(add func(name string, mean, deviation float64, shape ...i
 	norm("output_norm", t.Hidden)
 }
 
-// gemma3Config returns the members of config.json that differ from those of Llama.
+// gemma3Config returns the members of config.json that differ from Llama's.
 func (t *Model) gemma3Config() map[string]any {
 	return map[string]any{
 		"architectures": []string{"Gemma3ForCausalLM"}, "model_type": "gemma3_text", "hidden_activation": "gelu_pytorch_tanh",

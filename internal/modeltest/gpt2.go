@@ -32,7 +32,7 @@ func (t *Model) gpt2(add func(name string, mean, deviation float64, shape ...int
 	norm("output_norm")
 }
 
-// gpt2Config returns the members of config.json that differ from those of Llama.
+// gpt2Config returns the members of config.json that differ from Llama's.
 func (t *Model) gpt2Config() map[string]any {
 	return map[string]any{
 		"architectures": []string{"GPT2LMHeadModel"}, "model_type": "gpt2", "activation_function": "gelu_new",

@@ -32,8 +32,8 @@ func FourBitTable(kind string) (table [16]float32, ok bool) {
 // sign 2^i numbers that part the range from 10^(i-7) to 10^(i-6) evenly, for i from 0 to 6.
 var ScaleTable = scaleTable()
 
-// scaleTable computes the table with the roundings of torch.linspace, whose products and sums are
-// fused, as those of exact products in float64 are.
+// scaleTable computes the table with the roundings of torch.linspace, which fuses products and
+// sums. Exact products in float64 give the same result.
 func scaleTable() (table [256]float32) {
 	numbers := table[:0]
 	numbers = append(numbers, 0, 1)
@@ -57,8 +57,8 @@ func scaleTable() (table [256]float32) {
 }
 
 // BitsAndBytes is a [FourBit] matrix as bitsandbytes makes it with double quantization: codes of
-// "nf4" or "fp4", blocks of [FourBitSpan] weights and of [FourBitScaled] scales, whose codes are
-// those of [ScaleTable].
+// "nf4" or "fp4", blocks of [FourBitSpan] weights and of [FourBitScaled] scales, whose codes index
+// [ScaleTable].
 type BitsAndBytes struct {
 	FourBit
 	kind   string
@@ -123,7 +123,8 @@ func (m *BitsAndBytes) Format() string { return formatBitsAndBytes + "-" + m.kin
 // Kind returns "nf4" or "fp4".
 func (m *BitsAndBytes) Kind() string { return m.kind }
 
-// Parts returns the codes, those of the scales, and the offset and scales of these.
+// Parts returns the codes of the weights, the codes of the scales, and the offset and scales that
+// decode the latter.
 func (m *BitsAndBytes) Parts() []Part {
 	return []Part{
 		{Name: "codes", Type: "U8", Shape: []int{len(m.Codes)}, Data: m.Codes},
@@ -133,7 +134,7 @@ func (m *BitsAndBytes) Parts() []Part {
 }
 
 // PackBitsAndBytes stores codes of 4 bits (rows x cols, row-major), and the codes of the scales,
-// which stand for those of nested.
+// which nested decodes.
 func PackBitsAndBytes(kind string, rows, cols int, codes, scales []uint8, nested *FourBitScales) (*BitsAndBytes, error) {
 	pairs := make([]byte, (len(codes)+1)/2)
 	for i, c := range codes {

@@ -75,8 +75,8 @@ func (c *codes) part() Part {
 	return Part{Name: "codes", Type: "U8", Shape: []int{c.rows, c.stride}, Data: c.data}
 }
 
-// decodeGroups writes n rows of integers in groups of span columns, whose grids come from a function
-// that sets dst to those of the groups from index first on, counted over the whole matrix.
+// decodeGroups writes n rows of integers in groups of span columns. The function grids fills dst
+// with the grids of the groups from index first on, counted over the whole matrix.
 func (c *codes) decodeGroups(dst []float32, first, n, span int, grids func(dst []kernel.Grid, first int)) {
 	var buf [32]kernel.Grid // the codes of 32 groups are whole bytes, whatever their span
 	groups := (c.cols + span - 1) / span

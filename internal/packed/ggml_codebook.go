@@ -13,9 +13,9 @@ import (
 // weights, in sub-blocks with a scale of their own. Weights are scale · value, exact in float32,
 // where the values of 4 or 8 consecutive weights are a point of the codebook, with signs.
 //
-// The points are those of the E8 lattice, or of a grid, that weights need most often (A. Tseng et
-// al., QuIP#: Even Better LLM Quantization with Hadamard Incoherence and Lattice Codebooks, arXiv
-// 2402.04396, on the idea).
+// The codebook holds the points of the E8 lattice, or of a grid, that weights need most often (A.
+// Tseng et al., QuIP#: Even Better LLM Quantization with Hadamard Incoherence and Lattice
+// Codebooks, arXiv 2402.04396, on the idea).
 type GGMLCodebook struct {
 	Dim    int       // number of weights of a point: 4 or 8
 	Values []float32 // that a coordinate may have, ascending

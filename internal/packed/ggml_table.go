@@ -7,7 +7,7 @@ import (
 	"github.com/paretopress/paretopress/internal/kernel"
 )
 
-// The codes of the types of this file are indices of a table. Of 32 weights in 16 bytes qs, the low
+// The codes of the types in this file index a table. The 16 bytes qs hold 32 weights: the low
 // nibbles are weights 0…15, the high nibbles weights 16…31.
 
 // IQ4NLValues are the integers for the codes of IQ4_NL and IQ4_XS, ascending.

@@ -9,9 +9,10 @@ import (
 // The types of this file have blocks of 256 weights with a binary16 scale d. A weight is -d, 0 or d,
 // with the codes 0, 1 and 2.
 
-// unpackTQ1_0 reads 54 bytes: qs[48], qh[4], d. A byte holds five codes, those of qh four. They are
-// the digits in base 3 of a number n, from the highest on, and the byte is 256·n/243, rounded up: so
-// each digit is what a multiplication by 3 carries over. [ternaryRuns] has the weights of each byte.
+// unpackTQ1_0 reads 54 bytes: qs[48], qh[4], d. A byte of qs holds five codes, a byte of qh four.
+// The codes are the digits in base 3 of a number n, from the highest on, and the byte is 256·n/243,
+// rounded up: so each digit is what a multiplication by 3 carries over. [ternaryRuns] has the
+// weights of each byte.
 func unpackTQ1_0(codes []byte, lines []kernel.Line, src []byte) {
 	for _, p := range ternaryRuns {
 		for m, b := range src[p.from : p.from+p.bytes] {

@@ -77,7 +77,7 @@ func (l *LowRank) Bytes() int64 {
 	return l.rest.Bytes() + LowRankBytes(rows, cols, l.rank)
 }
 
-// NNZ is the number of stored numbers: the weights of the rest and those of the factors.
+// NNZ is the number of stored numbers: the weights of the rest plus the entries of both factors.
 func (l *LowRank) NNZ() int64 { return l.rest.NNZ() + int64(len(l.left)+len(l.right))/2 }
 
 // Format returns "lowrank", the rank and the form of the rest, as in "lowrank16-bitmask-f16".
@@ -94,8 +94,8 @@ func (l *LowRank) Parts() []Part {
 	}, l.rest.Parts()...)
 }
 
-// DecodeRows writes the n rows from row first on to dst, row-major. Each weight is that of the rest,
-// to which the products are added one after another.
+// DecodeRows writes the n rows from row first on to dst, row-major. Each weight starts as the
+// weight of the rest, and the products are added to it one after another.
 func (l *LowRank) DecodeRows(first, n int, dst []float32) {
 	l.rest.DecodeRows(first, n, dst)
 	_, cols := l.Shape()

@@ -8,8 +8,8 @@ import (
 	"github.com/paretopress/paretopress/internal/kernel"
 )
 
-// Masked is a pruned matrix that keeps as many weights in each row as in any other. These are a
-// matrix of their own, in another stored form, beside a mask like that of a [Bitmask].
+// Masked is a pruned matrix that keeps the same number of weights in every row. The kept weights
+// form a matrix of their own, in another stored form, beside a mask as in a [Bitmask].
 type Masked struct {
 	kept         Matrix
 	cols, stride int // columns of the whole matrix, and bytes of a row of the mask
@@ -19,7 +19,7 @@ type Masked struct {
 // MaskBytes is the size of the mask of a rows x cols matrix.
 func MaskBytes(rows, cols int) int64 { return int64(rows) * int64((cols+7)/8) }
 
-// formatMasked begins the form of a Masked matrix, before that of the weights that are kept.
+// formatMasked is the prefix of a Masked matrix's form. The form of the kept weights follows it.
 const formatMasked = "masked-"
 
 // NewMasked returns a matrix of cols columns with the given mask, which it keeps, and kept weights.
@@ -49,7 +49,8 @@ func NewMasked(cols int, mask []byte, kept Matrix) (*Masked, error) {
 	return m, nil
 }
 
-// unpackMasked makes a matrix of its parts, in any order; form is that of the kept weights.
+// unpackMasked makes a matrix of its parts, in any order; form says how the kept weights are
+// stored.
 func unpackMasked(form string, rows, cols int, parts []Part) (Matrix, error) {
 	mask, rest, err := take(formatMasked+form, parts, "bitmask", "U8")
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/paretopress/paretopress/internal/float16"
 )
 
-// Scaled is a matrix in another stored form whose columns have a factor each: a weight is that of
-// the other form times the factor of its column, rounded to float32. Methods that scale the input
+// Scaled is a matrix in another stored form whose columns have a factor each: a weight is the
+// stored weight times the factor of its column, rounded to float32. Methods that scale the input
 // features of a module before they round its weights, and the inputs by the inverse, store their
 // levels so.
 //
@@ -23,7 +23,7 @@ type Scaled struct {
 	decoded []float32
 }
 
-// formatScaled begins the form of a Scaled matrix, before that of its weights.
+// formatScaled is the prefix of a Scaled matrix's form. The form of its weights follows it.
 const formatScaled = "scaled-"
 
 // ScaledBytes is the size of the factors of cols columns.
@@ -51,7 +51,7 @@ func NewScaled(weights Matrix, factors []byte) (*Scaled, error) {
 	return s, nil
 }
 
-// unpackScaled makes a matrix of its parts, in any order; form is that of the weights.
+// unpackScaled makes a matrix of its parts, in any order; form says how the weights are stored.
 func unpackScaled(form string, rows, cols int, parts []Part) (Matrix, error) {
 	factors, rest, err := take(formatScaled+form, parts, "factors", "F16")
 	if err != nil {

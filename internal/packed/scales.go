@@ -12,8 +12,8 @@ import (
 type Rescalable interface {
 	Matrix
 	// Scales returns the scales, row by row. Every group of the given number of consecutive columns
-	// has equally many; the last group of a row may be shorter. There are none if those of the
-	// matrix have 8 bits.
+	// has equally many; the last group of a row may be shorter. It returns none if the matrix has
+	// 8-bit scales.
 	Scales() (scales []float32, group int)
 	// Rescale returns a matrix of the same codes, form and size with other scales, as many as Scales
 	// returns. They are rounded to binary16; larger ones become the largest finite number.

@@ -20,7 +20,7 @@ type Sparse struct {
 	starts                    []int // index of the first outlier of each row, and the number of all
 }
 
-// formatSparse begins the form of a Sparse matrix, before that of the other weights.
+// formatSparse is the prefix of a Sparse matrix's form. The form of the other weights follows it.
 const formatSparse = "sparse-"
 
 // SparseBytes is the size of n outliers of a matrix.
@@ -73,7 +73,8 @@ func newSparse(dense Matrix, counts, columns, outliers []byte) (*Sparse, error) 
 	return s, nil
 }
 
-// unpackSparse makes a matrix of its parts, in any order; form is that of the other weights.
+// unpackSparse makes a matrix of its parts, in any order; form says how the other weights are
+// stored.
 func unpackSparse(form string, rows, cols int, parts []Part) (Matrix, error) {
 	var own [3][]byte
 	for i, p := range []Part{{Name: "counts", Type: "U16"}, {Name: "columns", Type: "U16"}, {Name: "outliers", Type: "F16"}} {

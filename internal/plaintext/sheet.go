@@ -15,9 +15,9 @@ import (
 type errCodePage struct{ error }
 
 // DecodeSheet is like [Decode] for tables that a spreadsheet saved. Excel writes these in the code
-// page of its user's Windows, which the file does not name. It is read as that of western Europe
-// where the other ones for Latin letters have the same characters, as the curly quotes of English
-// texts and German umlauts, or where it gives words of a western language.
+// page of its user's Windows, which the file does not name. DecodeSheet assumes the western
+// European code page if the other Latin code pages give the same characters, as they do for curly
+// quotes and German umlauts, or if the result has words of a western language.
 func DecodeSheet(data []byte) ([]byte, error) {
 	text, err := Decode(data)
 	if errors.As(err, new(errCodePage)) {
@@ -37,13 +37,13 @@ var latinPages = []*charmap.Charmap{charmap.Windows1252, charmap.Windows1250, ch
 // code page has one that makes no word of it, and a letter in ASCII, which no word in Cyrillic has.
 var westernWords = strings.Fields("très même être où après là déjà père più può già così città não são então você às três año años español señor niños mañana på så også når være før från också år")
 
-// fromWindows returns a text in UTF-8 that is in the code page of Windows for western Europe. ok is
-// false if it may be in another one, or if characters make no sense where they stand, as those of
-// another system do.
+// fromWindows converts a text from the western European code page of Windows to UTF-8. ok is false
+// if the text may be in another code page, or if characters make no sense where they stand, as
+// happens with text from another system.
 func fromWindows(data []byte) (text []byte, ok bool) {
 	text = make([]byte, 0, len(data)+len(data)/16)
 	var last rune
-	doubtful, known := 0, 0 // words with a letter on which code pages disagree, and those of westernWords
+	doubtful, known := 0, 0 // words with a letter on which code pages disagree; words in westernWords
 	word, doubt := 0, false // start of the present word, and whether it has such a letter
 	end := func() {
 		if doubt {

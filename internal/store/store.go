@@ -162,10 +162,10 @@ func (s *Store) Put(ctx context.Context, name string, data []byte) error {
 	return s.put(ctx, name, true, func() (io.Reader, error) { return bytes.NewReader(data), nil })
 }
 
-// Claim writes an object unless there is one of that name, and returns what is there then. Of
-// several that claim a name at once, all see the same, except on disks without hard links and in
-// services without conditional writes, where the last may win. The name consists of lower-case
-// letters, digits, dots and slashes.
+// Claim writes an object unless there is one of that name, and returns what is there then. Callers
+// that claim a name at the same time all see the same object, except on disks without hard links
+// and in services without conditional writes, where the last may win. The name consists of
+// lower-case letters, digits, dots and slashes.
 func (s *Store) Claim(ctx context.Context, name string, data []byte) ([]byte, error) {
 	err := s.patiently(ctx, "write "+name, func(ctx context.Context) error {
 		if s.dir != "" { // where the library looks first and writes then
@@ -275,8 +275,8 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 	return names, err
 }
 
-// unfinished matches the names that files of a folder have until they are whole: those of the blob
-// library, and of package durable.
+// unfinished matches the temporary names that the blob library and package durable give a file
+// until it is whole.
 var unfinished = regexp.MustCompile(`\.[0-9a-f]+\.tmp$|(^|/)\.tmp-[^/]*$`)
 
 // Objects that are named by their own digest.
@@ -288,7 +288,7 @@ func (s *Store) Add(ctx context.Context, data []byte) (digest string, err error)
 	return digest, s.Put(ctx, objects+digest, data)
 }
 
-// AddFile does so for a file whose SHA-256 is known.
+// AddFile writes a file as an object named by its SHA-256, which the caller already knows.
 func (s *Store) AddFile(ctx context.Context, digest, path string) error {
 	return s.PutFile(ctx, objects+digest, path)
 }

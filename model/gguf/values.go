@@ -18,8 +18,8 @@ func (g *File) Has(key string) bool {
 // IsArray reports whether the value of a key is an array.
 func (g *File) IsArray(key string) bool { return g.values[key].kind == typeArray }
 
-// With returns the file with other values for keys of the metadata, whose types are those of
-// [Encode]; nil removes a key.
+// With returns the file with other values for some metadata keys. The values have the types that
+// [Encode] takes; nil removes a key.
 func (g *File) With(changes map[string]any) *File {
 	changed := *g
 	changed.values, changed.Metadata = maps.Clone(g.values), slices.Clone(g.Metadata)

@@ -69,7 +69,7 @@ func (b *bpe) encode(ids []int32, word string, m *merger) []int32 {
 		}
 		right := m.symbols[left.next]
 		// An outdated candidate still counts if the present pair makes the same token. The
-		// reference does the same, which matters if two pairs make one token.
+		// reference accepts it too, which matters if two pairs make one token.
 		if now, ok := b.merges[[2]int32{left.id, right.id}]; !ok || now.id != c.id {
 			continue
 		}

@@ -47,7 +47,7 @@ func (t *Folder) read(name string) ([]byte, error) {
 
 // parse reads tokenizer.json, or what stands for it, without the added tokens that have no
 // embedding: Gemma's for pictures comes after all others, and models of text lack its row. It
-// returns nil if the folder has a tokenizer.model instead. name is that of the file, for errors.
+// returns nil if the folder has a tokenizer.model instead. name is the file's name, for errors.
 func (t *Folder) parse() (j *tokenizerJSON, name string, err error) {
 	name, data, err := t.json()
 	if err != nil || data == nil {

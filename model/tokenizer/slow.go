@@ -74,9 +74,9 @@ func (t *Folder) slow(vocab []byte) ([]byte, error) {
 	})
 }
 
-// slowAdded returns the tokens that are matched in the text: those of added_tokens_decoder in
-// tokenizer_config.json and of added_tokens.json, and the special ones, which get the next numbers
-// if the vocabulary lacks them.
+// slowAdded returns the tokens that are matched in the text: the entries of added_tokens_decoder in
+// tokenizer_config.json and of added_tokens.json, and the special tokens, which get the next
+// numbers if the vocabulary lacks them.
 func (t *Folder) slowAdded(vocab []byte, cfg settings) ([]object, error) {
 	var ids, added map[string]int
 	if err := json.Unmarshal(vocab, &ids); err != nil {

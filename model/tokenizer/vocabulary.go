@@ -59,8 +59,8 @@ type Vocabulary struct {
 }
 
 // CheckGGUF returns an error if GGUF cannot express how the tokenizer encodes text. It then can
-// become neither a GGUF file nor, by [Vocabulary.Tokenizer] and [Vocabulary.TokenizerJSON],
-// another tokenizer; that of its files works all the same.
+// become neither a GGUF file nor, by [Vocabulary.Tokenizer] and [Vocabulary.TokenizerJSON], another
+// tokenizer; the tokenizer read from its own files still works.
 func (v *Vocabulary) CheckGGUF() error { return v.beyond }
 
 // Token is a token.

@@ -62,7 +62,7 @@ type ShareTrainingResult struct {
 }
 
 // CollectTrainingInput is the input of activity workflows.ActivityCollectTraining, which copies
-// what other machines have made of a training into its folder. Its result is that of
+// what other machines have made of a training into its folder. It has the same result as
 // workflows.ActivityFinishFinetune, with the paths of the folder.
 type CollectTrainingInput struct {
 	Folder string `json:"folder"`

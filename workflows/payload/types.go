@@ -166,7 +166,7 @@ type BuildLevelsInput struct {
 	To      int    `json:"to"`
 	Ask     string `json:"ask,omitempty"`     // path below the folder; empty: all levels of the space
 	Samples bool   `json:"samples,omitempty"` // only samples of the levels, to price them
-	// Candidates are those of the ask [from,to) whose levels are built; zero: all.
+	// Candidates is the range [from,to) of the ask's candidates whose levels are built; zero: all.
 	Candidates [2]int `json:"candidates,omitzero"`
 	Shared     string `json:"shared,omitempty"` // see [PrepareResult]
 }
@@ -233,7 +233,7 @@ type State struct {
 	Machines   []Machine  `json:"machines,omitempty"`
 }
 
-// Reasons for which a search ends, beside those of its optimiser.
+// Reasons for which a search ends, beside the reasons that its optimiser gives.
 const (
 	EndedBudget      = "its budget was spent" // as displayed; State.Ended is empty then
 	EndedSmallBudget = "the budget is too small to compare candidates: the answer is the table's"

@@ -88,7 +88,7 @@ func (g *gen) fmaTo(z, x, y vec) {
 func (g *gen) greater(x, y vec) vec { return g.binary(g.VMAXPS, x, y) }
 
 // The constants of exp32, in the file exp.go of package kernel, and the integers that build a power
-// of two; then those of GELU, in gelu.go.
+// of two; then the constants of GELU, in gelu.go.
 var constants = []struct {
 	name string
 	bits uint32
