@@ -88,7 +88,7 @@ func TestCosts(t *testing.T) {
 	var predicted, measured float64
 	for u, unit := range r.Space.Units {
 		last := 2
-		_, levels, err := price.LevelWeights(r, x.slot, b, unit.Name, []string{unit.Levels[last].Name})
+		levels, err := price.LevelWeights(x.slot, b, unit.Name, r.Levels[u][last:last+1])
 		if err != nil {
 			t.Fatal(err)
 		}

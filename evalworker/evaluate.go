@@ -78,9 +78,7 @@ func (w *Workbench) Evaluate(ctx context.Context, in payload.EvaluateInput, repo
 			continue
 		}
 		n := &pendingTrial{number: in.From + i, candidate: t.Candidate, windows: t.Windows, slope: t.Slope, final: a.Part == rundir.PartHeldOut}
-		if n.levels, err = r.Levels(t.Candidate); err != nil {
-			return out, err
-		}
+		n.levels = r.Assignment(t.Candidate)
 		n.score = r.PartialScore(digest, part.Pick(t.Windows).Numbers)
 		todo = append(todo, n)
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/level"
-	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -32,29 +31,30 @@ func (w *Workbench) Restore(ctx context.Context, folder, name string, report Rep
 	if err != nil {
 		return err
 	}
-	layers := s.Config().Layers
-	levels, err := evaluator.ReadNames(filepath.Join(folder, filepath.FromSlash(p.Config)), s.Config(), b)
+	c := s.Config()
+	levels, err := evaluator.ReadNames(filepath.Join(folder, filepath.FromSlash(p.Config)), c, b)
 	w.host.Pool.Release(s)
 	if err != nil {
 		return err
 	}
 	need, blocks := map[string][]level.Level{}, map[int]bool{}
-	for unit, l := range levels {
-		if !l.Calibrated() || b.Has(unit, l.Weights().String()) {
+	for _, m := range c.Matrices() {
+		l := levels[m.Name]
+		if !l.Calibrated() || b.Has(m.Name, l.Weights().String()) {
 			continue
 		}
-		need[unit] = []level.Level{l.Weights()}
-		block, ok := model.BlockOf(unit)
-		if !ok { // embeddings and head come after the last block
-			block = layers
+		need[m.Name] = []level.Level{l.Weights()}
+		if c.Inside(m) {
+			blocks[m.Block] = true
+		} else { // embeddings and head come after the last block
+			blocks[c.Layers] = true
 		}
-		blocks[block] = true
 	}
 	if r.Job.Calibrate == jobs.CalibrateSequential { // through levels that all of them together decide
 		if need, err = r.Needed("", [2]int{}); err != nil {
 			return err
 		}
-		for block := range layers {
+		for block := range c.Layers {
 			blocks[block] = true
 		}
 	}

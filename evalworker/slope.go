@@ -12,7 +12,6 @@ import (
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/level"
-	"github.com/paretopress/paretopress/search"
 )
 
 // differentiate scores a trial and computes the slope of the KL divergence towards every level of
@@ -89,21 +88,17 @@ func (g *scorer) scoreAll(ctx context.Context, t *pendingTrial) error {
 }
 
 // toward returns the levels of a unit that a slope leads to.
-func (g *scorer) toward(unit int) (names []string) {
+func (g *scorer) toward(unit int) []level.Level {
 	if g.run.Prepared.OnDemand() {
-		return []string{search.LevelDense}
+		return []level.Level{{}} // dense
 	}
-	for _, l := range g.run.Space.Units[unit].Levels {
-		names = append(names, l.Name)
-	}
-	return names
+	return slices.Clone(g.run.Levels[unit])
 }
 
 // addSlope adds the slopes towards the levels of a module, which has the level at index now, to
 // its unit's slopes.
 func (g *scorer) addSlope(slope []float64, now, unit int, module string, d evaluator.Gradient) error {
-	names := append(g.toward(unit), g.run.Space.Units[unit].Levels[now].Name)
-	_, levels, err := price.LevelWeights(g.run, g.slot, g.bank, module, names)
+	levels, err := price.LevelWeights(g.slot, g.bank, module, append(g.toward(unit), g.run.Levels[unit][now]))
 	if err != nil {
 		return err
 	}

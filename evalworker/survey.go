@@ -25,10 +25,7 @@ func (w *Workbench) Survey(ctx context.Context, folder string, levels []level.Le
 	if err != nil {
 		return nil, err
 	}
-	need, _, err := space.BankLevels(r.Space, r.Job)
-	if err != nil {
-		return nil, err
-	}
+	need, _ := space.InBank(r.Space, r.Levels, r.Job)
 	ranges, err := w.host.BlocksLacking(r, need, c)
 	if err != nil {
 		return nil, err
@@ -67,7 +64,10 @@ func (w *Workbench) openSurvey(ctx context.Context, folder string, levels []leve
 		}
 	}
 	c := o.Slot.Checkpoint.Config()
-	r := &rundir.Run{Folder: folder, Job: o.Job, Space: survey.Space(c, levels, blocks)}
+	r, err := rundir.New(folder, o.Job, survey.Space(c, levels, blocks))
+	if err != nil {
+		return nil, c, err
+	}
 	if len(r.Space.Units) == 0 {
 		return nil, c, fault.Job("--levels: none of them fits a module of the model")
 	}

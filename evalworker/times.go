@@ -12,6 +12,8 @@ import (
 	"github.com/paretopress/paretopress/evalworker/speed"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/level"
+	"github.com/paretopress/paretopress/search"
 )
 
 // measureTimes writes speed.json if the job needs it and there is none. The run uses the times in
@@ -24,7 +26,8 @@ func measureTimes(ctx context.Context, r *rundir.Run, s *evaluator.Slot, window 
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	table, err := speed.Levels(ctx, speed.Search{Slot: s, Space: r.Space, Levels: r.Levels, Window: window, Command: r.Job.SpeedCommand, Path: path}, report)
+	levels := func(c search.Candidate) (level.Assignment, error) { return r.Assignment(c), nil }
+	table, err := speed.Levels(ctx, speed.Search{Slot: s, Space: r.Space, Levels: levels, Window: window, Command: r.Job.SpeedCommand, Path: path}, report)
 	if err != nil {
 		return err
 	}

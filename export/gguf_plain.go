@@ -49,13 +49,7 @@ func PlainGGUF(path string, ck *model.Checkpoint, kind packed.GGMLType) (GGUFRes
 }
 
 // eightBits is the level Q8_0.
-var eightBits = func() level.Level {
-	l, err := level.Parse(packed.Q8_0.String())
-	if err != nil {
-		panic(err)
-	}
-	return l
-}()
+var eightBits = level.OfGGML(packed.Q8_0)
 
 // AppendQ8 appends a row, whose length must be a multiple of 32, to b as blocks of Q8_0.
 func AppendQ8(b []byte, row []float32) ([]byte, error) {

@@ -123,7 +123,7 @@ func FusedName(runtime string, m model.Module) string {
 	switch {
 	case runtime != RuntimeVLLM || m.Last():
 		return m.Name
-	case model.IsMLP(m.Part):
+	case m.Role.Sub() == model.MLP:
 		return m.Part + ".gate_up_proj"
 	}
 	return m.Part + ".qkv_proj"

@@ -144,19 +144,20 @@ func (p *configParser) line(number int, text string) error {
 	if err != nil {
 		return err
 	}
-	plain := l.Dense() || l == Drop
+	plain, m := l.Dense() || l == Drop, p.known[unit]
+	subBlock, outside := unit == m.Part, !model.IsInBlock(unit)
 	switch {
-	case model.IsMLP(unit) && !plain && (l.channels == 0 || l.Stored()):
+	case subBlock && m.Role.Sub() == model.MLP && !plain && (l.channels == 0 || l.Stored()):
 		return fmt.Errorf("sub-block %s can be dense or drop, or have a width as in width-1024, not %s", unit, level)
-	case model.IsSubBlock(unit) && !model.IsMLP(unit) && !plain && (l.groups == 0 || l.Stored()):
+	case subBlock && m.Role.Sub() == model.Attention && !plain && (l.groups == 0 || l.Stored()):
 		return fmt.Errorf("sub-block %s can be dense or drop, or have fewer KV heads as in groups-2, not %s", unit, level)
 	case l.Narrower() && !p.config.Narrows():
 		return fmt.Errorf("%s cannot be %s: heads and channels of architecture %s cannot be left out one by one", unit, level, p.config.Arch)
-	case l.Narrower() && !model.IsSubBlock(unit):
+	case l.Narrower() && !subBlock:
 		return fmt.Errorf("%s cannot be %s: a width is a level of an MLP, as %s, and groups are one of attention", unit, level, p.config.SubBlock(0, model.MLP))
-	case (model.IsEmbedding(unit) || model.IsHead(unit)) && l == Drop:
+	case outside && l == Drop:
 		return fmt.Errorf("%s cannot be dropped", unit)
-	case (model.IsEmbedding(unit) || model.IsHead(unit)) && l.RoundsInputs():
+	case outside && l.RoundsInputs():
 		return fmt.Errorf("%s cannot be %s: only modules of layers have inputs of 8 bits", unit, level)
 	}
 	if !l.Dense() {
@@ -168,12 +169,12 @@ func (p *configParser) line(number int, text string) error {
 // fits returns an error if the level of a unit is not possible together with the others.
 func (p *configParser) fits(unit string) error {
 	l, m := p.out[unit], p.known[unit]
-	if model.IsSubBlock(unit) {
+	if unit == m.Part { // a sub-block
 		portions := "KV heads"
-		if model.IsMLP(unit) {
+		if m.Role.Sub() == model.MLP {
 			portions = "channels"
 		}
-		if n := p.config.Portions(m.Block, model.SubOf(unit)); l.Kept() > n {
+		if n := p.config.Portions(m.Block, m.Role.Sub()); l.Kept() > n {
 			return fmt.Errorf("it has %d %s, not as many as %v keeps", n, portions, l)
 		}
 		return nil

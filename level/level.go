@@ -138,6 +138,18 @@ func Of(op Operator) Level {
 	return Level{method: methodOf(word), operator: op}
 }
 
+// OfGGML returns the level that rounds to one of [packed.GGMLTypes] without calibration.
+func OfGGML(t packed.GGMLType) Level { return mustParse(t.String()) }
+
+// mustParse parses a name that this package has put together.
+func mustParse(name string) Level {
+	l, err := Parse(name)
+	if err != nil {
+		panic(err)
+	}
+	return l
+}
+
 // String returns the level's name.
 func (l Level) String() string {
 	var parts []string
@@ -214,6 +226,18 @@ func InputsOf(format string) model.Rounding {
 // bank has.
 func (l Level) Weights() Level {
 	l.rounded = false
+	return l
+}
+
+// Plain returns the level that stores weights in the same form as l, a type of ggml or integers in
+// groups, but rounds them without calibration. A level in any other form is returned as it is.
+func (l Level) Plain() Level {
+	if t, ok := l.GGML(); ok {
+		return OfGGML(t)
+	}
+	if layout, ok := l.Integers(); ok {
+		return mustParse("rtn-" + layout.String())
+	}
 	return l
 }
 

@@ -19,13 +19,19 @@ func FromBank(job jobs.Run, l level.Level) bool {
 // BankLevels returns the levels of a space that come from the bank, see [FromBank]: for each
 // module, and all in one list, by unit.
 func BankLevels(s *search.Space, job jobs.Run) (need map[string][]level.Level, all []level.Level, err error) {
-	need = map[string][]level.Level{}
-	parsed, err := Levels(s)
+	levels, err := Levels(s)
 	if err != nil {
 		return nil, nil, err
 	}
+	need, all = InBank(s, levels, job)
+	return need, all, nil
+}
+
+// InBank is [BankLevels] for a space whose levels have been parsed by [Levels].
+func InBank(s *search.Space, levels [][]level.Level, job jobs.Run) (need map[string][]level.Level, all []level.Level) {
+	need = map[string][]level.Level{}
 	for i, u := range s.Units {
-		for _, l := range parsed[i] {
+		for _, l := range levels[i] {
 			if !FromBank(job, l) {
 				continue
 			}
@@ -38,7 +44,7 @@ func BankLevels(s *search.Space, job jobs.Run) (need map[string][]level.Level, a
 			}
 		}
 	}
-	return need, all, nil
+	return need, all
 }
 
 // Levels returns the levels of a space as values, by unit and index. Spaces store names, since they

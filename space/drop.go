@@ -8,18 +8,18 @@ import (
 
 // dropUnits adds the attention and MLP sub-blocks, with the levels dense and drop.
 func dropUnits(s *search.Space, c model.Config) {
-	params := map[string]int64{}
-	for _, m := range c.Modules() {
-		params[m.Part] += int64(m.Rows) * int64(m.Cols)
-	}
-	for _, name := range c.SubBlocks() {
+	for _, br := range c.Branches() {
+		var params int64
+		for _, m := range br.Modules {
+			params += int64(m.Rows) * int64(m.Cols)
+		}
 		group := "attn"
-		if model.IsMLP(name) {
+		if br.Sub == model.MLP {
 			group = "mlp"
 		}
 		s.Units = append(s.Units, search.Unit{
-			Name: name, Group: group, Params: params[name],
-			Levels: []search.Choice{{Name: search.LevelDense, Bytes: level.DenseBytes * params[name]}, {Name: search.LevelDrop, Cost: 1}},
+			Name: br.Name, Group: group, Params: params,
+			Levels: []search.Choice{{Name: search.LevelDense, Bytes: level.DenseBytes * params}, {Name: search.LevelDrop, Cost: 1}},
 		})
 	}
 }

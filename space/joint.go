@@ -7,12 +7,16 @@ import (
 
 // enclose adds the attention and MLP sub-blocks around their modules. A dropped one leaves the
 // given number of bytes.
-func enclose(s *search.Space, left map[string]int64) {
+func enclose(s *search.Space, c model.Config, left map[string]int64) {
+	subOf := map[string]string{}
+	for _, m := range c.Modules() {
+		subOf[m.Name] = m.Part
+	}
 	var units []search.Unit
 	within, around := 0, ""
 	for _, u := range s.Units {
-		sub, _ := model.Split(u.Name)
-		if !model.IsSubBlock(sub) { // an embedding
+		sub := subOf[u.Parts()[0]]
+		if sub == "" { // an embedding
 			units = append(units, u)
 			continue
 		}

@@ -15,16 +15,21 @@ func quantUnits(s *search.Space, c model.Config, job jobs.Run) error {
 	bits := slices.Clone(job.Bits)
 	slices.Sort(bits)
 	slices.Reverse(bits)
+	var levels []level.Level
+	for _, b := range bits {
+		name := fmt.Sprintf("%s-%db", job.QuantMethod, b)
+		l, err := level.Parse(name) // a method without groups, such as squeeze
+		if err != nil {
+			l, err = level.Parse(fmt.Sprintf("%s-g%d", name, job.Group))
+		}
+		if err != nil {
+			return fmt.Errorf("space: --quant-method: %w", err)
+		}
+		levels = append(levels, l)
+	}
 	for _, m := range c.Modules() {
 		u := search.Unit{Name: m.Name, Params: int64(m.Rows) * int64(m.Cols)}
-		for _, b := range bits {
-			l, err := level.Parse(fmt.Sprintf("%s-%db-g%d", job.QuantMethod, b, job.Group))
-			if rows, none := level.Parse(fmt.Sprintf("%s-%db", job.QuantMethod, b)); none == nil {
-				l, err = rows, nil // a method without groups, as squeeze
-			}
-			if err != nil {
-				return fmt.Errorf("space: --quant-method: %w", err)
-			}
+		for _, l := range levels {
 			u.Levels = append(u.Levels, search.Choice{Name: l.String(), Bytes: l.Bytes(m.Rows, m.Cols)})
 		}
 		s.Units = append(s.Units, u)

@@ -97,7 +97,7 @@ func build(c model.Config, job jobs.Run, sizes Sizes) (*search.Space, search.Tar
 		return nil, target, err
 	}
 	if job.Space == jobs.SpaceJoint {
-		enclose(s, sizes.Dropped)
+		enclose(s, c, sizes.Dropped)
 	}
 	groupUnits(s)
 	if err := s.Validate(); err != nil || job.Target == "" {

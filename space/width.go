@@ -17,11 +17,10 @@ func widthUnits(s *search.Space, c model.Config, job jobs.Run) error {
 		return fmt.Errorf("space: a space of widths is for models whose heads and channels can be left out one by one; those of architecture %s cannot", c.Arch)
 	}
 	dropUnits(s, c)
-	portions, heads := map[string]int{}, 0
-	for _, br := range c.Branches() {
-		portions[br.Name] = c.Portions(br.Block, br.Sub)
+	branches, heads := c.Branches(), 0 // a unit for each branch
+	for _, br := range branches {
 		if br.Sub == model.Attention {
-			heads = max(heads, portions[br.Name])
+			heads = max(heads, c.Portions(br.Block, br.Sub))
 		}
 	}
 	for _, n := range job.Groups {
@@ -29,12 +28,12 @@ func widthUnits(s *search.Space, c model.Config, job jobs.Run) error {
 			return fmt.Errorf("space: --groups: the attention of the model has %d KV heads, %d are not fewer", heads, n)
 		}
 	}
-	for i := range s.Units {
+	for i, br := range branches {
 		u := &s.Units[i]
 		u.Levels[1].Cost = 0
-		all := portions[u.Name]
+		all := c.Portions(br.Block, br.Sub)
 		fewer, method := nas.Fewer(all, job.Groups), "groups"
-		if model.IsMLP(u.Name) {
+		if br.Sub == model.MLP {
 			fewer, method = nas.Widths(all, job.Widths), "width"
 		}
 		for _, n := range fewer {

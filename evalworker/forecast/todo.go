@@ -96,9 +96,7 @@ func (p *planner) sampled(need map[string][]level.Level) error {
 	for module := range need {
 		for _, some := range blocks {
 			if at := r.BlockOf(module); some[0] <= at && at < some[1] {
-				if lacks[module], err = samples.Lacks(module); err != nil {
-					return err
-				}
+				lacks[module] = samples.Lacks(module)
 			}
 		}
 	}

@@ -28,6 +28,9 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 	if err != nil {
 		return nil, nil, err
 	}
+	if r, err = rundir.New(folder, o.Job, s); err != nil {
+		return nil, nil, err
+	}
 	p := o.Pins(s)
 	asked, err := search.ParseTarget(o.Job.Target)
 	if err != nil {
@@ -36,10 +39,7 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 	if target != asked {
 		p.Target = target.String()
 	}
-	need, all, err := space.BankLevels(s, o.Job)
-	if err != nil {
-		return nil, nil, err
-	}
+	need, all := space.InBank(s, r.Levels, o.Job)
 	before, err := rundir.ReadPrepared(folder)
 	if err != nil {
 		return nil, nil, err
@@ -56,14 +56,13 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 		p.Bank = o.BankHeader(edition, all, middle...)
 	}
 	if !whole {
-		if p.Prices, err = price.VersionOf(before, s, o.Job, !ck.Config().Listed()); err != nil {
-			return nil, nil, err
-		}
+		p.Prices = price.VersionOf(before, r, !ck.Config().Listed())
 	}
 	if p.OnDemand() {
 		p.Blocks = ck.Config().Layers
 	}
-	return &rundir.Run{Folder: folder, Job: o.Job, Prepared: p, Space: s}, need, nil
+	r.Prepared = p
+	return r, need, nil
 }
 
 // Pins returns what a run of the job over a space is pinned to, without task, target and bank.

@@ -110,11 +110,12 @@ func (c *costMeasurer) correct(ctx context.Context, text Text) error {
 	var places []search.Place
 	levels := level.Assignment{}
 	groups := map[string][]int{}
+	priced := pricings(c.run)
 	for u, unit := range c.run.Space.Units {
 		parts := unit.Parts()
 		block := c.run.BlockOf(parts[0])
 		places = append(places, search.Place{Role: roleOf(parts[0]), Block: block})
-		unlike, err := needsCalibration(c.run, c.bank, parts)
+		unlike, err := needsCalibration(priced, c.bank, parts)
 		if err != nil {
 			return err
 		}
@@ -123,15 +124,8 @@ func (c *costMeasurer) correct(ctx context.Context, text Text) error {
 			continue
 		}
 		own = append(own, costs[u][pick[u]])
-		l, err := level.Parse(unit.Levels[pick[u]].Name)
-		if err == nil {
-			l, err = plain(l)
-		}
-		if err != nil {
-			return err
-		}
 		for _, module := range parts {
-			levels[module] = l
+			levels[module] = c.run.Levels[u][pick[u]].Plain()
 		}
 		for _, group := range []string{"role " + places[u].Role, fmt.Sprintf("blocks %03d", block/blocksTogether)} {
 			groups[group] = append(groups[group], u)
@@ -185,19 +179,14 @@ func (c *costMeasurer) correct(ctx context.Context, text Text) error {
 
 // needsCalibration reports whether levels without calibration say nothing of those that some
 // modules get.
-func needsCalibration(r *rundir.Run, b *bank.Bank, modules []string) (bool, error) {
-	all := pricings(r.Space)
+func needsCalibration(priced map[string]pricing, b *bank.Bank, modules []string) (bool, error) {
 	for _, module := range modules {
-		p := all[module]
-		if p.base == "" {
+		p := priced[module]
+		if p.base.Dense() {
 			continue
 		}
-		names, err := p.scored(false)
-		if err != nil {
-			return false, err
-		}
 		errors, err := b.Costs(errorsText, module)
-		if err != nil || errors[names[0]].Error > muchWorse*errors[p.base].Error {
+		if err != nil || errors[p.base.Plain().String()].Error > muchWorse*errors[p.base.String()].Error {
 			return true, err
 		}
 	}

@@ -119,24 +119,24 @@ type costMeasurer struct {
 	run      *rundir.Run
 	slot     *evaluator.Slot
 	bank     *bank.Bank
-	sampler  *Sampler            // nil: whole levels are priced
-	levels   map[string][]string // by module
+	sampler  *Sampler                 // nil: whole levels are priced
+	levels   map[string][]level.Level // by module
 	report   payload.Reporter
 	progress payload.Progress
 	measured int
 }
 
 // missing returns the levels whose costs the bank lacks on a text, by module.
-func (c *costMeasurer) missing(text Text) (map[string][]string, error) {
-	lacks := map[string][]string{}
-	for module, names := range c.levels {
+func (c *costMeasurer) missing(text Text) (map[string][]level.Level, error) {
+	lacks := map[string][]level.Level{}
+	for module, levels := range c.levels {
 		have, err := c.bank.Costs(text.Digest, module)
 		if err != nil {
 			return nil, err
 		}
-		for _, name := range names {
-			if _, ok := have[name]; !ok {
-				lacks[module] = append(lacks[module], name)
+		for _, l := range levels {
+			if _, ok := have[l.String()]; !ok {
+				lacks[module] = append(lacks[module], l)
 			}
 		}
 	}
@@ -156,7 +156,7 @@ func (c *costMeasurer) measure(ctx context.Context, text Text) error {
 	if err := c.correct(ctx, text); err != nil {
 		return err
 	}
-	if maps.DeleteFunc(lacks, func(unit string, _ []string) bool { return scoredAlone(c.run, unit) }); len(lacks) == 0 {
+	if maps.DeleteFunc(lacks, func(unit string, _ []level.Level) bool { return scoredAlone(c.run, unit) }); len(lacks) == 0 {
 		return nil
 	}
 	c.progress.Note = "running the text forward and back"
@@ -178,21 +178,21 @@ func (c *costMeasurer) measure(ctx context.Context, text Text) error {
 }
 
 // changes returns the costs of levels of a module, given a gradient.
-func (c *costMeasurer) changes(module string, g evaluator.Gradient, names []string) (map[string]bank.Cost, error) {
+func (c *costMeasurer) changes(module string, g evaluator.Gradient, levels []level.Level) (map[string]bank.Cost, error) {
 	if c.sampler != nil {
-		return c.sampler.changes(c.slot.Checkpoint, module, g, names)
+		return c.sampler.changes(c.slot.Checkpoint, module, g, levels)
 	}
-	base, levels, err := replacements(c.run, c.slot, c.bank, module, names)
+	base, made, err := replacements(c.slot, c.bank, module, levels)
 	if err != nil {
 		return nil, err
 	}
-	changes, err := g.Changes(base, levels)
+	changes, err := g.Changes(base, made)
 	if err != nil {
 		return nil, err
 	}
 	costs := map[string]bank.Cost{}
-	for i, name := range names {
-		costs[name] = bank.Cost{Segments: changes[i].Segments, Error: changes[i].Error}
+	for i, l := range levels {
+		costs[l.String()] = bank.Cost{Segments: changes[i].Segments, Error: changes[i].Error}
 	}
 	return costs, nil
 }
@@ -206,19 +206,15 @@ func scoredAlone(r *rundir.Run, unit string) bool {
 
 // score measures the KL divergence that each missing level of a unit causes alone, on the first
 // window of a batch.
-func (c *costMeasurer) score(ctx context.Context, text Text, lacks map[string][]string) error {
+func (c *costMeasurer) score(ctx context.Context, text Text, lacks map[string][]level.Level) error {
 	var units, names []string
 	var levels []level.Assignment
 	for _, unit := range slices.Sorted(maps.Keys(lacks)) {
-		for _, name := range lacks[unit] {
-			if !scoredAlone(c.run, unit) {
-				continue
-			}
-			one, err := level.ParseAssignment(map[string]string{unit: name})
-			if err != nil {
-				return err
-			}
-			units, names, levels = append(units, unit), append(names, name), append(levels, one)
+		if !scoredAlone(c.run, unit) {
+			continue
+		}
+		for _, l := range lacks[unit] {
+			units, names, levels = append(units, unit), append(names, l.String()), append(levels, level.Assignment{unit: l})
 		}
 	}
 	if len(levels) == 0 {
@@ -262,10 +258,10 @@ func (c *costMeasurer) score(ctx context.Context, text Text, lacks map[string][]
 
 // measurements returns the number of measurements on a batch that the costs of levels take: the
 // levels of a module share one, those that are scored alone have one each.
-func measurements(r *rundir.Run, levels map[string][]string) (n int64) {
-	for unit, names := range levels {
+func measurements(r *rundir.Run, levels map[string][]level.Level) (n int64) {
+	for unit, some := range levels {
 		if scoredAlone(r, unit) {
-			n += int64(len(names))
+			n += int64(len(some))
 		} else {
 			n++
 		}
@@ -276,26 +272,22 @@ func measurements(r *rundir.Run, levels map[string][]string) (n int64) {
 // isModule reports whether a unit is a module and not a sub-block.
 func isModule(unit string) bool { return !model.IsSubBlock(unit) }
 
-// LevelWeights returns the dense weights of a module and its weights at some levels.
-func LevelWeights(r *rundir.Run, s *evaluator.Slot, b *bank.Bank, module string, names []string) (dense model.Weights, levels []model.Weights, err error) {
-	dense, made, err := replacements(r, s, b, module, names)
+// LevelWeights returns the weights of a module at some levels.
+func LevelWeights(s *evaluator.Slot, b *bank.Bank, module string, levels []level.Level) (weights []model.Weights, err error) {
+	_, made, err := replacements(s, b, module, levels)
 	for _, l := range made {
-		levels = append(levels, l.Weights)
+		weights = append(weights, l.Weights)
 	}
-	return dense, levels, err
+	return weights, err
 }
 
 // replacements returns the dense weights of a module and some levels from the bank.
-func replacements(r *rundir.Run, s *evaluator.Slot, b *bank.Bank, module string, names []string) (dense model.Weights, levels []model.Replacement, err error) {
+func replacements(s *evaluator.Slot, b *bank.Bank, module string, levels []level.Level) (dense model.Weights, out []model.Replacement, err error) {
 	if dense, err = model.Dense(s.Checkpoint, module); err != nil {
 		return nil, nil, err
 	}
-	for _, name := range names {
-		l, err := level.Parse(name)
-		if err != nil {
-			return nil, nil, err
-		}
-		made := model.Replacement{Name: name}
+	for _, l := range levels {
+		made := model.Replacement{Name: l.String()}
 		switch {
 		case l.Dense():
 			made.Weights = dense
@@ -305,7 +297,7 @@ func replacements(r *rundir.Run, s *evaluator.Slot, b *bank.Bank, module string,
 			}
 		}
 		made.Inputs = l.Inputs(made.Weights)
-		levels = append(levels, made)
+		out = append(out, made)
 	}
-	return dense, levels, nil
+	return dense, out, nil
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
-	"github.com/paretopress/paretopress/space"
 )
 
 // SamplesVersion identifies the way in which levels are priced on samples. A run keeps to the way
@@ -30,44 +29,38 @@ const wholeVersion = "costs/1"
 // start: without error feedback the errors of rows have more in common, and mixes picked by samples
 // were 23 % worse. Without gradients, levels without error feedback are priced so too, since
 // nothing else can.
-func canSample(s *search.Space, job jobs.Run, gradients bool) (bool, error) {
-	if job.Method != jobs.MethodGuided || job.Calibrate == jobs.CalibrateSequential {
-		return false, nil
+func canSample(r *rundir.Run, gradients bool) bool {
+	if r.Job.Method != jobs.MethodGuided || r.Job.Calibrate == jobs.CalibrateSequential {
+		return false
 	}
-	parsed, err := space.Levels(s)
-	if err != nil {
-		return false, err
-	}
-	for i, u := range s.Units {
+	for i, u := range r.Space.Units {
 		if !isModule(u.Name) {
-			return false, nil
+			return false
 		}
-		for _, l := range parsed[i] {
+		for _, l := range r.Levels[i] {
 			// Without error feedback levels are quick to build, and the errors of their rows have
 			// more in common than samples can tell.
 			feedback := l.Needs() == level.Gram || model.IsEmbedding(u.Name) || !gradients
 			if !l.Dense() && (!l.ByRows() || !feedback || l.Narrower() || l.RoundsInputs()) {
-				return false, nil
+				return false
 			}
 		}
 	}
-	return true, nil
+	return true
 }
 
 // VersionOf returns the way in which a run prices its levels: the one that it began with, if it has
 // been prepared before. gradients says whether there are any.
-func VersionOf(before *rundir.Prepared, s *search.Space, job jobs.Run, gradients bool) (string, error) {
-	if before != nil {
-		return before.Prices, nil
-	}
-	sampled, err := canSample(s, job, gradients)
+func VersionOf(before *rundir.Prepared, r *rundir.Run, gradients bool) string {
 	switch {
-	case !sampled:
-		return "", err
+	case before != nil:
+		return before.Prices
+	case !canSample(r, gradients):
+		return ""
 	case !gradients:
-		return singlesVersion, nil
+		return singlesVersion
 	}
-	return SamplesVersion, nil
+	return SamplesVersion
 }
 
 // Versions returns the version of each method, which all workers of a run must agree on.
@@ -84,8 +77,8 @@ type method struct {
 	batch     int    // windows that one worker measures at a time
 	gradients bool   // otherwise each level is scored alone
 
-	// levels returns the names of the levels to measure, by module.
-	levels func(r *rundir.Run) map[string][]string
+	// levels returns the levels to measure, by module.
+	levels func(r *rundir.Run) map[string][]level.Level
 	// table derives the prices of all levels from the measurements in the bank.
 	table func(r *rundir.Run, b *bank.Bank, texts []Text) (*search.Table, error)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
 )
@@ -33,10 +34,10 @@ var SampleRows = 64
 
 // pricing says how the levels of a module are priced.
 type pricing struct {
-	kind   string   // modules of a kind have the same levels, with the same ratios of prices
-	base   string   // the level that is priced in every module
-	coarse string   // without gradients, another one that is scored for files below 3 bits a weight
-	levels []string // those that are priced in this one
+	kind   string        // modules of a kind have the same levels, with the same ratios of prices
+	base   level.Level   // the level that is priced in every module; dense: the module has no other
+	coarse level.Level   // without gradients, another one that is scored for files below 3 bits a weight
+	levels []level.Level // those that are priced in this one
 }
 
 // pricedBits is the size, in bits a weight, that the levels to be priced in every module are
@@ -48,28 +49,23 @@ const coarseBits = 2.6
 
 // pricings returns how the levels of each module of a space are priced: all of them in three
 // modules of a kind, spread over the depth of the model, and one in the others.
-func pricings(s *search.Space) map[string]pricing {
+func pricings(r *rundir.Run) map[string]pricing {
 	kinds := map[string][]string{} // modules by kind, in order
 	out := map[string]pricing{}
-	for _, u := range s.Units {
-		var names []string
-		for _, l := range u.Levels {
-			if l.Name != search.LevelDense {
-				names = append(names, l.Name)
-			}
-		}
-		base, coarse := nearestBits(u, pricedBits), nearestBits(u, coarseBits)
+	for i, u := range r.Space.Units {
+		levels := slices.DeleteFunc(slices.Clone(r.Levels[i]), level.Level.Dense)
+		base, coarse := nearestBits(u, r.Levels[i], pricedBits), nearestBits(u, r.Levels[i], coarseBits)
 		for _, module := range u.Parts() {
-			kind := module[strings.LastIndexByte(module, '.')+1:] + " " + strings.Join(names, " ")
+			kind := module[strings.LastIndexByte(module, '.')+1:] + " " + fmt.Sprint(levels)
 			kinds[kind] = append(kinds[kind], module)
-			out[module] = pricing{kind: kind, base: base, coarse: coarse, levels: names}
+			out[module] = pricing{kind: kind, base: base, coarse: coarse, levels: levels}
 		}
 	}
 	for _, modules := range kinds {
 		n := len(modules)
 		for i, module := range modules {
-			if p := out[module]; n > 3 && i != n/6 && i != n/2 && i != n*5/6 && p.base != "" {
-				p.levels = []string{p.base}
+			if p := out[module]; n > 3 && i != n/6 && i != n/2 && i != n*5/6 && !p.base.Dense() {
+				p.levels = []level.Level{p.base}
 				out[module] = p
 			}
 		}
@@ -79,14 +75,14 @@ func pricings(s *search.Space) map[string]pricing {
 
 // nearestBits returns the level of a unit, dense ones apart, whose size is nearest to a number of
 // bits a weight.
-func nearestBits(u search.Unit, bits float64) (name string) {
+func nearestBits(u search.Unit, levels []level.Level, bits float64) (nearest level.Level) {
 	off := math.Inf(1)
-	for _, l := range u.Levels {
-		if d := math.Abs(8*float64(l.Bytes)/float64(u.Params) - bits); d < off && l.Name != search.LevelDense {
-			name, off = l.Name, d
+	for i, l := range levels {
+		if d := math.Abs(8*float64(u.Levels[i].Bytes)/float64(u.Params) - bits); d < off && !l.Dense() {
+			nearest, off = l, d
 		}
 	}
-	return name
+	return nearest
 }
 
 // rowSample is a sample of the rows of a matrix.
@@ -225,8 +221,8 @@ func sampledTable(r *rundir.Run, b *bank.Bank, texts []Text) (*search.Table, err
 		predictions += text.Len() * (r.Prepared.SeqLen - 1)
 	}
 	perWindow := evaluator.Segments(r.Prepared.SeqLen)
-	all, tables, known := pricings(r.Space), map[string]priceTable{}, map[string][]priceTable{}
-	for _, u := range r.Space.Units {
+	all, tables, known := pricings(r), map[string]priceTable{}, map[string][]priceTable{}
+	for at, u := range r.Space.Units {
 		for _, module := range u.Parts() {
 			p := all[module]
 			changes, errors := make([][]float32, len(u.Levels)), make([]float64, len(u.Levels))
@@ -235,12 +231,12 @@ func sampledTable(r *rundir.Run, b *bank.Bank, texts []Text) (*search.Table, err
 				if err != nil {
 					return nil, err
 				}
-				for i, l := range u.Levels {
-					c, ok := costs[l.Name]
-					if !ok && slices.Contains(p.levels, l.Name) {
-						return nil, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s has no price of level %s of %s", b.Dir(), l.Name, module))
+				for i, l := range r.Levels[at] {
+					c, ok := costs[l.String()]
+					if !ok && slices.Contains(p.levels, l) {
+						return nil, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s has no price of level %s of %s", b.Dir(), l, module))
 					}
-					if slices.Contains(p.levels, l.Name) { // another run may have priced more
+					if slices.Contains(p.levels, l) { // another run may have priced more
 						changes[i], errors[i] = append(changes[i], c.Segments...), errors[i]+c.Error
 					}
 				}
@@ -248,18 +244,18 @@ func sampledTable(r *rundir.Run, b *bank.Bank, texts []Text) (*search.Table, err
 			one := new(search.Table)
 			one.Add(changes, errors, perWindow, predictions)
 			tables[module] = priceTable{one.Products[0], one.Squares[0], one.Errors[0]}
-			if len(p.levels) > 1 || p.base == "" {
+			if len(p.levels) > 1 || p.base.Dense() {
 				known[p.kind] = append(known[p.kind], tables[module])
 			}
 		}
 	}
 	t := &search.Table{Sampled: true}
-	for _, u := range r.Space.Units {
+	for at, u := range r.Space.Units {
 		n := len(u.Levels)
 		sum := priceTable{make([]float64, n*n), make([]float64, n), make([]float64, n)}
 		for _, module := range u.Parts() {
 			p, prices := all[module], tables[module]
-			if base := slices.IndexFunc(u.Levels, func(l search.Choice) bool { return l.Name == p.base }); len(p.levels) == 1 && len(known[p.kind]) > 0 {
+			if base := slices.Index(r.Levels[at], p.base); len(p.levels) == 1 && len(known[p.kind]) > 0 {
 				prices = ratiosOf(known[p.kind], base).from(prices, base)
 			}
 			addTo(sum.products, prices.products)
@@ -279,9 +275,9 @@ func addTo(sum, x []float64) {
 }
 
 // sampledLevels returns the levels of each module that are priced on sampled rows.
-func sampledLevels(r *rundir.Run) map[string][]string {
-	levels := map[string][]string{}
-	for module, p := range pricings(r.Space) {
+func sampledLevels(r *rundir.Run) map[string][]level.Level {
+	levels := map[string][]level.Level{}
+	for module, p := range pricings(r) {
 		if len(p.levels) > 0 {
 			levels[module] = p.levels
 		}

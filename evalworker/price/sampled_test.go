@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/paretopress/paretopress/evalworker/rundir"
+	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/search"
 )
 
@@ -15,14 +17,18 @@ func TestPricings(t *testing.T) {
 	for _, b := range []string{"0", "1", "2", "3", "4", "5", "6", "7"} {
 		s.Units = append(s.Units, search.Unit{Name: "model.layers." + b + ".mlp.up_proj", Params: 1024, Levels: levels})
 	}
+	r, err := rundir.New("", jobs.Run{}, s)
+	if err != nil {
+		t.Fatal(err)
+	}
 	var all []string
-	for module, p := range pricings(s) {
-		if p.base != "iq4_nl" {
+	for module, p := range pricings(r) {
+		if p.base.String() != "iq4_nl" {
 			t.Errorf("%s: every module is priced at %s", module, p.base)
 		}
 		if len(p.levels) == len(levels) {
 			all = append(all, module)
-		} else if !slices.Equal(p.levels, []string{"iq4_nl"}) {
+		} else if len(p.levels) != 1 || p.levels[0].String() != "iq4_nl" {
 			t.Errorf("%s is priced at %v", module, p.levels)
 		}
 	}

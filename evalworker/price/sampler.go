@@ -43,7 +43,7 @@ func NewSampler(h *host.Host, r *rundir.Run) (*Sampler, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Sampler{run: r, bank: b, pricings: pricings(r.Space)}
+	s := &Sampler{run: r, bank: b, pricings: pricings(r)}
 	for _, text := range texts {
 		s.text = append(s.text, text.Tokens...)
 	}
@@ -55,10 +55,10 @@ func NewSampler(h *host.Host, r *rundir.Run) (*Sampler, error) {
 func (s *Sampler) Offer() error {
 	for module, p := range s.pricings {
 		for _, l := range p.levels {
-			if s.samples.Has(module, l) {
+			if s.samples.Has(module, l.String()) {
 				continue
 			}
-			if err := s.bank.Offer(module, l); err != nil {
+			if err := s.bank.Offer(module, l.String()); err != nil {
 				return err
 			}
 		}
@@ -73,30 +73,22 @@ func (s *Sampler) RowCount(dense model.Weights, module string) int {
 
 // Lacks returns the levels of a module whose sampled rows must be built with calibration before the
 // module can be priced.
-func (s *Sampler) Lacks(module string) (out []level.Level, err error) {
-	for _, name := range s.pricings[module].levels {
-		l, err := level.Parse(name)
-		if err != nil {
-			return nil, err
-		}
-		if l.Calibrated() && !s.bank.Has(module, name) && !s.samples.Has(module, name) {
+func (s *Sampler) Lacks(module string) (out []level.Level) {
+	for _, l := range s.pricings[module].levels {
+		if name := l.String(); l.Calibrated() && !s.bank.Has(module, name) && !s.samples.Has(module, name) {
 			out = append(out, l)
 		}
 	}
-	return out, nil
+	return out
 }
 
 // weights returns the sampled rows of the dense weights of a module and of a level.
-func (s *Sampler) weights(name, module string, base *model.Matrix, rows []int) (model.Weights, error) {
-	l, err := level.Parse(name)
-	if err != nil {
-		return nil, err
-	}
-	if whole, err := s.bank.Weights(module, name); err == nil {
+func (s *Sampler) weights(l level.Level, module string, base *model.Matrix, rows []int) (model.Weights, error) {
+	if whole, err := s.bank.Weights(module, l.String()); err == nil {
 		return model.RowsAt(whole, rows), nil
 	}
 	if l.Calibrated() {
-		return s.samples.Weights(module, name)
+		return s.samples.Weights(module, l.String())
 	}
 	return l.Build(base.Data, base.Rows, base.Cols, nil)
 }
@@ -116,12 +108,8 @@ func MissingSamples(h *host.Host, r *rundir.Run, c model.Config) ([][2]int, erro
 	}
 	var blocks []int
 	for _, m := range c.Matrices() {
-		if s.pricings[m.Name].base == "" || slices.Contains(blocks, r.BlockOf(m.Name)) {
+		if s.pricings[m.Name].base.Dense() || slices.Contains(blocks, r.BlockOf(m.Name)) {
 			continue
-		}
-		lacks, err := s.Lacks(m.Name)
-		if err != nil {
-			return nil, err
 		}
 		if !methodOf(r).gradients {
 			known, err := s.bank.Costs(errorsText, m.Name)
@@ -133,6 +121,7 @@ func MissingSamples(h *host.Host, r *rundir.Run, c model.Config) ([][2]int, erro
 			}
 			continue
 		}
+		lacks := s.Lacks(m.Name)
 		for _, text := range texts {
 			priced, err := s.bank.Costs(text.Digest, m.Name)
 			if err != nil {
@@ -164,10 +153,7 @@ func BuildSamples(h *host.Host, r *rundir.Run, b *builder.Builder, squares map[s
 		need := map[string][]level.Level{}
 		for _, g := range grams {
 			for _, module := range g.Modules {
-				var err error
-				if need[module], err = s.Lacks(module); err != nil {
-					return err
-				}
+				need[module] = s.Lacks(module)
 			}
 		}
 		if err := b.Block(ctx, need, grams, note); err != nil || methodOf(r).gradients {
@@ -192,29 +178,29 @@ func (s *Sampler) rows(dense model.Weights, module string) rowSample {
 
 // changes prices levels of a module by a gradient: their rows in the sample, each as often as the
 // matrix has rows like it.
-func (s *Sampler) changes(ck *model.Checkpoint, module string, g evaluator.Gradient, names []string) (map[string]bank.Cost, error) {
+func (s *Sampler) changes(ck *model.Checkpoint, module string, g evaluator.Gradient, levels []level.Level) (map[string]bank.Cost, error) {
 	dense, err := model.Dense(ck, module)
 	if err != nil {
 		return nil, err
 	}
 	sample := s.rows(dense, module)
 	base := model.Decode(model.RowsAt(dense, sample.rows))
-	levels := make([]model.Weights, len(names))
-	for i, name := range names {
-		if levels[i], err = s.weights(name, module, base, sample.rows); err != nil {
+	weights := make([]model.Weights, len(levels))
+	for i, l := range levels {
+		if weights[i], err = s.weights(l, module, base, sample.rows); err != nil {
 			if errors.Is(err, bank.ErrNotFound) {
 				err = fault.Mark(fault.ErrDamaged, err)
 			}
 			return nil, err
 		}
 	}
-	changes, err := g.RowChanges(sample.rows, base, levels)
+	changes, err := g.RowChanges(sample.rows, base, weights)
 	if err != nil {
 		return nil, err
 	}
 	out := map[string]bank.Cost{}
-	for i, name := range names {
-		out[name] = sample.cost(changes[i])
+	for i, l := range levels {
+		out[l.String()] = sample.cost(changes[i])
 	}
 	return out, nil
 }

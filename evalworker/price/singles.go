@@ -34,55 +34,35 @@ var errorsText = durable.Digest([]byte(singlesVersion + " errors"))[:16]
 // nobody knows what it does.
 const prohibitive = 1e3
 
-// plain returns the level without calibration that is stored like l.
-func plain(l level.Level) (level.Level, error) {
-	if t, ok := l.GGML(); ok {
-		return level.Parse(t.String())
-	}
-	if layout, ok := l.Integers(); ok {
-		return level.Parse("rtn-" + layout.String())
-	}
-	return l, nil
-}
-
 // scored returns the levels at which a module is scored alone: one or, if coarse is set, two.
-func (p pricing) scored(coarse bool) (names []string, err error) {
-	for _, name := range []string{p.base, p.coarse} {
-		l, err := level.Parse(name)
-		if err == nil {
-			l, err = plain(l)
-		}
-		if err != nil {
-			return nil, err
-		}
-		if names = append(names, l.String()); !coarse || p.coarse == p.base {
-			break
-		}
+func (p pricing) scored(coarse bool) []level.Level {
+	levels := []level.Level{p.base.Plain()}
+	if coarse {
+		levels = append(levels, p.coarse.Plain())
 	}
-	return slices.Compact(names), nil
+	return slices.Compact(levels)
 }
 
 // errors returns the levels of a module whose errors of outputs price it.
-func (p pricing) errors() ([]string, error) {
-	if p.base == "" {
-		return nil, nil
+func (p pricing) errors() []level.Level {
+	if p.base.Dense() {
+		return nil
 	}
 	out := slices.Clone(p.levels)
-	scored, err := p.scored(true)
-	for _, name := range scored {
-		if !slices.Contains(out, name) {
-			out = append(out, name)
+	for _, l := range p.scored(true) {
+		if !slices.Contains(out, l) {
+			out = append(out, l)
 		}
 	}
-	return out, err
+	return out
 }
 
 // putErrors stores the errors of the outputs of a module at its priced levels, given what is known
 // of its inputs; of embeddings, which have none, how often the text has each row.
 func (s *Sampler) putErrors(ck *model.Checkpoint, g evaluator.Gram, module string) error {
-	names, err := s.pricings[module].errors()
-	if err != nil || len(names) == 0 {
-		return err
+	levels := s.pricings[module].errors()
+	if len(levels) == 0 {
+		return nil
 	}
 	dense, err := model.Dense(ck, module)
 	if err != nil {
@@ -98,8 +78,8 @@ func (s *Sampler) putErrors(ck *model.Checkpoint, g evaluator.Gram, module strin
 		counts = s.occurrences(sample)
 	}
 	costs := map[string]bank.Cost{}
-	for _, name := range names {
-		w, err := s.weights(name, module, base, sample.rows)
+	for _, l := range levels {
+		w, err := s.weights(l, module, base, sample.rows)
 		if err != nil {
 			return err
 		}
@@ -110,7 +90,7 @@ func (s *Sampler) putErrors(ck *model.Checkpoint, g evaluator.Gram, module strin
 				delta.Data[i] *= float32(math.Sqrt(inputs[i%delta.Cols]))
 			}
 		}
-		costs[name] = bank.Cost{Error: productError(g.Sum, delta, counts)}
+		costs[l.String()] = bank.Cost{Error: productError(g.Sum, delta, counts)}
 	}
 	return s.bank.PutCosts(errorsText, module, costs)
 }
@@ -166,7 +146,7 @@ func singlesTable(r *rundir.Run, b *bank.Bank, texts []Text) (*search.Table, err
 
 // singlePrices returns the table of singlesTable with or without the corrections by whole mixes.
 func singlePrices(r *rundir.Run, b *bank.Bank, text Text, corrected bool) (*search.Table, error) {
-	all := pricings(r.Space)
+	all := pricings(r)
 	errors, known := map[string][]float64{}, map[string][]priceTable{}
 	for _, u := range r.Space.Units {
 		for _, module := range u.Parts() {
@@ -184,11 +164,11 @@ func singlePrices(r *rundir.Run, b *bank.Bank, text Text, corrected bool) (*sear
 	}
 	tight := tightTarget(r)
 	t := &search.Table{Sampled: true, Alone: true}
-	for _, u := range r.Space.Units {
+	for at, u := range r.Space.Units {
 		kl, sum := make([]float64, len(u.Levels)), make([]float64, len(u.Levels))
 		for _, module := range u.Parts() {
 			p := all[module]
-			if p.base == "" {
+			if p.base.Dense() {
 				continue
 			}
 			single, err := readSingle(r, b, text, module, p, tight != nil)
@@ -202,17 +182,17 @@ func singlePrices(r *rundir.Run, b *bank.Bank, text Text, corrected bool) (*sear
 				}
 				single.kl *= factor
 			}
-			base := slices.IndexFunc(u.Levels, func(l search.Choice) bool { return l.Name == p.base })
-			for i, l := range u.Levels {
+			base := slices.Index(r.Levels[at], p.base)
+			for i, l := range r.Levels[at] {
 				e := errors[module][i]
-				if !slices.Contains(p.levels, l.Name) && l.Name != search.LevelDense {
+				if !slices.Contains(p.levels, l) && !l.Dense() {
 					e = errors[module][base] * meanRatio(known[p.kind], func(t priceTable) (float64, float64) { return t.errors[i], t.errors[base] })
 				}
 				sum[i] += e
 				switch {
 				case single.error > 0:
 					kl[i] += single.at(e)
-				case l.Name != search.LevelDense && i > 0:
+				case !l.Dense() && i > 0:
 					kl[i] += prohibitive
 				}
 			}
@@ -235,9 +215,9 @@ func (s singleScore) at(e float64) float64 {
 
 // readSingle reads the scores of a module from the bank.
 func readSingle(r *rundir.Run, b *bank.Bank, text Text, module string, p pricing, coarse bool) (singleScore, error) {
-	names, err := p.scored(coarse)
-	if err != nil {
-		return singleScore{}, err
+	var names []string // as the bank has them
+	for _, l := range p.scored(coarse) {
+		names = append(names, l.String())
 	}
 	errors, err := b.Costs(errorsText, module)
 	if err != nil {
@@ -265,17 +245,12 @@ func readSingle(r *rundir.Run, b *bank.Bank, text Text, module string, p pricing
 func singleWindow(window []int32) []int32 { return window[:min(len(window), singleTokens)] }
 
 // singleLevels returns the levels at which each module is scored alone.
-func singleLevels(r *rundir.Run) map[string][]string {
-	levels, coarse := map[string][]string{}, tightTarget(r) != nil
-	for module, p := range pricings(r.Space) {
-		if len(p.levels) == 0 {
-			continue
+func singleLevels(r *rundir.Run) map[string][]level.Level {
+	levels, coarse := map[string][]level.Level{}, tightTarget(r) != nil
+	for module, p := range pricings(r) {
+		if len(p.levels) > 0 {
+			levels[module] = p.scored(coarse)
 		}
-		scored, err := p.scored(coarse)
-		if err != nil {
-			panic("evalworker: a checked space has level " + p.base)
-		}
-		levels[module] = scored
 	}
 	return levels
 }

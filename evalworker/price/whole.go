@@ -7,17 +7,18 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/search"
 )
 
 // wholeLevels returns every level of every module, except the dense ones.
-func wholeLevels(r *rundir.Run) map[string][]string {
-	levels := map[string][]string{}
-	for _, u := range r.Space.Units {
+func wholeLevels(r *rundir.Run) map[string][]level.Level {
+	levels := map[string][]level.Level{}
+	for i, u := range r.Space.Units {
 		for _, part := range u.Parts() {
-			for _, l := range u.Levels {
-				if l.Name != search.LevelDense {
-					levels[part] = append(levels[part], l.Name)
+			for _, l := range r.Levels[i] {
+				if !l.Dense() {
+					levels[part] = append(levels[part], l)
 				}
 			}
 		}

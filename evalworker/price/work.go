@@ -34,12 +34,12 @@ func WorkLeft(h *host.Host, r *rundir.Run, ck *model.Checkpoint, samples *Sample
 	}
 	left.Gradients += windows
 	segments := int64(windows * evaluator.Segments(r.Prepared.SeqLen))
-	for unit, names := range methodOf(r).levels(r) {
+	for unit, levels := range methodOf(r).levels(r) {
 		if !isModule(unit) {
-			left.Scores += batches * len(names)
+			left.Scores += batches * len(levels)
 			continue
 		}
-		numbers := segments * int64(len(names))
+		numbers := segments * int64(len(levels))
 		if samples != nil {
 			dense, err := model.Dense(ck, unit)
 			if err != nil {

@@ -99,6 +99,9 @@ func (l *Link) Visit(ctx context.Context, folder, digest string) (string, error)
 		return "", err
 	}
 	r, err := rundir.Open(copied)
+	if errors.Is(err, fault.ErrUnsupported) {
+		return "", unfit("its paretopress is of an earlier version: %v", err)
+	}
 	if err != nil {
 		return "", err
 	}

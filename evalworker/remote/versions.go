@@ -38,10 +38,7 @@ func (l *Link) fits(ctx context.Context, p parcel, r *rundir.Run) error {
 	if !maps.Equal(p.Versions, versions()) {
 		return unfit("its paretopress version differs from the one that started the run")
 	}
-	_, levels, err := space.BankLevels(r.Space, r.Job)
-	if err != nil {
-		return unfit("its paretopress is of an earlier version: %v", err)
-	}
+	_, levels := space.InBank(r.Space, r.Levels, r.Job)
 	if r.Prepared.Bank != nil && level.VersionsIn(r.Prepared.Edition(), levels) != r.Prepared.Bank.Operators {
 		return unfit("its paretopress has other versions of %s", r.Prepared.Bank.Operators)
 	}

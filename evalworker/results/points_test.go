@@ -33,7 +33,10 @@ func noisyScore(rng *rand.Rand, kl float64, shared []float64) rundir.Score {
 // leave that are no better than a smaller point, beyond the standard error of the paired difference
 // on the text that both were scored on.
 func TestFrontBeyondNoise(t *testing.T) {
-	r := &rundir.Run{Space: runtest.SpaceOf(t, jobs.Run{Space: "quant"})}
+	r, err := rundir.New("", jobs.Run{}, runtest.SpaceOf(t, jobs.Run{Space: "quant"}))
+	if err != nil {
+		t.Fatal(err)
+	}
 	thinned, decided, moved := 0, 0, 0
 	for seed := range uint64(50) {
 		rng := rand.New(rand.NewPCG(seed, 9))

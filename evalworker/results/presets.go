@@ -101,7 +101,9 @@ func (f *finalBuilder) with(levels map[string]search.Choice) search.Candidate {
 			f.final.Beside[u.Name] = append(f.final.Beside[u.Name], l)
 		}
 	}
-	f.run.Widen(missing)
+	if err := f.run.Widen(missing); err != nil {
+		panic(err) // cannot happen: the names come from levels
+	}
 	c := make(search.Candidate, len(f.run.Space.Units))
 	for i, u := range f.run.Space.Units {
 		if l, ok := levels[u.Name]; ok { // else a sub-block, whose first level keeps it

@@ -65,7 +65,9 @@ func TestPresets(t *testing.T) {
 		}
 		// Who reads the ask finds the same levels.
 		r := &rundir.Run{Job: job, Space: s}
-		r.Widen(f.final.Beside)
+		if err := r.Widen(f.final.Beside); err != nil {
+			t.Fatal(err)
+		}
 		if r.Space.Digest() != f.run.Space.Digest() {
 			t.Errorf("%s: other levels for %v", job.Space, slices.Sorted(maps.Keys(f.final.Beside)))
 		}

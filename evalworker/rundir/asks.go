@@ -82,9 +82,10 @@ func (r *Run) ReadAsk(name string) (Ask, error) {
 	if !filepath.IsLocal(filepath.FromSlash(name)) {
 		return a, fault.Mark(fault.ErrCandidate, fmt.Errorf("evalworker: ask %q is not in the run folder", name))
 	}
-	err := durable.ReadJSON(filepath.Join(r.Folder, filepath.FromSlash(name)), &a)
-	r.Widen(a.Beside)
-	return a, err
+	if err := durable.ReadJSON(filepath.Join(r.Folder, filepath.FromSlash(name)), &a); err != nil {
+		return a, err
+	}
+	return a, r.Widen(a.Beside)
 }
 
 // ReadFinal reads final.json, or the baselines that were left out of it.
@@ -92,7 +93,9 @@ func (r *Run) ReadFinal(name string) (ask Final, err error) {
 	if err = durable.ReadJSON(filepath.Join(r.Folder, name), &ask); err != nil {
 		return ask, err
 	}
-	r.Widen(ask.Beside)
+	if err := r.Widen(ask.Beside); err != nil {
+		return ask, err
+	}
 	for _, role := range ask.Roles {
 		if role.Trial < 0 || role.Trial >= len(ask.Trials) {
 			return ask, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s has a role for candidate %d of %d", name, role.Trial, len(ask.Trials)))
@@ -104,9 +107,9 @@ func (r *Run) ReadFinal(name string) (ask Final, err error) {
 // Widen lets candidates have levels that the run's space lacks: see [Ask.Beside]. They follow the
 // levels of a unit, so that those keep their numbers. An optimiser must not be used any more, since
 // its space is another one then.
-func (r *Run) Widen(beside map[string][]search.Choice) {
+func (r *Run) Widen(beside map[string][]search.Choice) error {
 	if len(beside) == 0 {
-		return
+		return nil
 	}
 	wide := *r.Space
 	wide.Units = slices.Clone(wide.Units)
@@ -118,5 +121,5 @@ func (r *Run) Widen(beside map[string][]search.Choice) {
 			}
 		}
 	}
-	r.Space, r.macs = &wide, nil
+	return r.setSpace(&wide)
 }

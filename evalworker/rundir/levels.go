@@ -11,22 +11,26 @@ import (
 	"github.com/paretopress/paretopress/space"
 )
 
-// Levels returns the levels of a candidate. An empty candidate stands for the dense model.
-func (r *Run) Levels(c search.Candidate) (level.Assignment, error) {
-	names := map[string]string{}
-	for _, l := range r.Space.Config(c) {
-		names[l[0]] = l[1]
+// Assignment returns the levels of a candidate that fits the space. An empty candidate stands for
+// the dense model.
+func (r *Run) Assignment(c search.Candidate) level.Assignment {
+	levels := level.Assignment{}
+	for u, i := range c {
+		if l := r.Levels[u][i]; !l.Dense() && r.Space.Active(c, u) {
+			for _, module := range r.Space.Units[u].Parts() {
+				levels[module] = l
+			}
+		}
 	}
-	levels, err := level.ParseAssignment(names)
-	return levels, fault.Mark(fault.ErrCandidate, err)
+	return levels
 }
 
 // Needed returns the levels that come from the bank for the candidates [from,to) of an ask, all if
 // both are 0, or, if it has no name, for all candidates of the space, by module.
 func (r *Run) Needed(ask string, only [2]int) (map[string][]level.Level, error) {
 	if ask == "" {
-		need, _, err := space.BankLevels(r.Space, r.Job)
-		return need, err
+		need, _ := space.InBank(r.Space, r.Levels, r.Job)
+		return need, nil
 	}
 	a, err := r.ReadAsk(ask)
 	if err != nil {
@@ -48,11 +52,10 @@ func (r *Run) NeededFor(trials []search.Trial) (map[string][]level.Level, error)
 		if len(t.Candidate) == 0 { // the dense model
 			continue
 		}
-		levels, err := r.Levels(t.Candidate)
-		if err != nil {
-			return nil, err
+		if err := r.Space.Check(t.Candidate); err != nil {
+			return nil, fault.Mark(fault.ErrCandidate, err)
 		}
-		for module, l := range levels {
+		for module, l := range r.Assignment(t.Candidate) {
 			if space.FromBank(r.Job, l) && !slices.Contains(need[module], l.Weights()) {
 				need[module] = append(need[module], l.Weights())
 			}

@@ -4,32 +4,21 @@ import (
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
-	"github.com/paretopress/paretopress/space"
 )
 
 // Size returns what a candidate costs without evaluating it.
 func (r *Run) Size(c search.Candidate) objective.Size {
-	if r.macs == nil {
-		levels, err := space.Levels(r.Space)
-		if err != nil {
-			panic("evalworker: a checked space: " + err.Error())
-		}
-		r.macs = make([][]int64, len(r.Space.Units))
-		for u, unit := range r.Space.Units {
-			for i, l := range levels[u] {
-				weights := unit.Params
-				if l.Narrower() {
-					weights = unit.Levels[i].Bytes / level.DenseBytes // those that are left
-				}
-				r.macs[u] = append(r.macs[u], l.MACs(weights))
-			}
-		}
-	}
 	s := objective.Size{Bytes: r.Space.Bytes(c), Times: r.times.Of(c)}
-	for u, l := range c {
-		if r.Space.Active(c, u) {
-			s.MACs += r.macs[u][l]
+	for u, i := range c {
+		if !r.Space.Active(c, u) {
+			continue
 		}
+		unit, l := &r.Space.Units[u], r.Levels[u][i]
+		weights := unit.Params
+		if l.Narrower() {
+			weights = unit.Levels[i].Bytes / level.DenseBytes // the weights that are left
+		}
+		s.MACs += l.MACs(weights)
 	}
 	return s
 }

@@ -14,7 +14,9 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/search"
+	"github.com/paretopress/paretopress/space"
 )
 
 // Run is a run folder that has been prepared.
@@ -23,15 +25,41 @@ type Run struct {
 	Job      jobs.Run
 	Prepared Prepared
 	Space    *search.Space
-	Costs    *search.Table // nil unless the search needs it and has begun, see OpenSearch
-	macs     [][]int64     // multiply-adds of each level of each unit; see [Run.Size]
-	times    *speed.Table  // nil unless the job is timed and the search has begun
-	Text     *corpus.Split // of a run that has no folder yet; nil: the folder has it
-	Upload   bank.Remote   // takes the scores of a folder that is a worker's copy; nil in the original
+	Levels   [][]level.Level // of Space, by unit and index
+	Costs    *search.Table   // nil unless the search needs it and has begun, see OpenSearch
+	times    *speed.Table    // nil unless the job is timed and the search has begun
+	Text     *corpus.Split   // of a run that has no folder yet; nil: the folder has it
+	Upload   bank.Remote     // takes the scores of a folder that is a worker's copy; nil in the original
 }
 
-// Open reads the files that the step Prepare wrote.
+// New returns a run over a space whose inputs are not pinned yet.
+func New(folder string, job jobs.Run, s *search.Space) (*Run, error) {
+	r := &Run{Folder: folder, Job: job}
+	return r, r.setSpace(s)
+}
+
+// Open reads the files that the step Prepare wrote. If the space has a level that this version of
+// the program does not know, the error matches [fault.ErrUnsupported].
 func Open(folder string) (*Run, error) {
+	r, err := read(folder)
+	if err != nil {
+		return nil, err
+	}
+	return r, r.setSpace(r.Space)
+}
+
+// setSpace gives the run a space. It is the only place where a run parses the names of levels.
+func (r *Run) setSpace(s *search.Space) error {
+	levels, err := space.Levels(s)
+	if err != nil {
+		return fault.Mark(fault.ErrUnsupported, err)
+	}
+	r.Space, r.Levels = s, levels
+	return nil
+}
+
+// read is [Open] without parsing the levels.
+func read(folder string) (*Run, error) {
 	r := &Run{Folder: folder}
 	var err error
 	if r.Job, err = jobs.ReadRun(folder); err != nil {
@@ -79,7 +107,7 @@ func OpenSearch(folder string) (*Run, error) {
 // BankDir returns the folder of the bank of a prepared run, or an empty string if the run needs
 // none.
 func BankDir(folder string) (string, error) {
-	r, err := Open(folder)
+	r, err := read(folder) // a later version's run uses its bank too
 	if err != nil || r.Prepared.Bank == nil {
 		return "", err
 	}

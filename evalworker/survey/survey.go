@@ -61,7 +61,7 @@ func Space(c model.Config, levels []level.Level, blocks int) *search.Space {
 		}
 		u := search.Unit{Name: m.Name, Params: int64(m.Rows) * int64(m.Cols)}
 		for _, l := range levels {
-			if _, ggml := l.GGML(); l.Fits(m.Rows, m.Cols) == nil && (ggml || model.IsInBlock(m.Name)) {
+			if _, ggml := l.GGML(); l.Fits(m.Rows, m.Cols) == nil && (ggml || c.Inside(m)) {
 				u.Levels = append(u.Levels, search.Choice{Name: l.String(), Bytes: l.Bytes(m.Rows, m.Cols)})
 			}
 		}
@@ -89,7 +89,9 @@ func Kinds(c model.Config, s *search.Space, costs [][]float64) []report.SurveyKi
 		return strings.TrimSuffix(name[strings.LastIndexByte(name, '.')+1:], "_proj")
 	}
 	whole, units := map[string]int64{}, map[string]int64{} // weights of each kind in the model and the units
+	inside := map[string]bool{}
 	for _, m := range c.Matrices() {
+		inside[m.Name] = c.Inside(m)
 		whole[kindOf(m.Name)] += int64(m.Rows) * int64(m.Cols)
 	}
 	for _, u := range s.Units {
@@ -104,7 +106,7 @@ func Kinds(c model.Config, s *search.Space, costs [][]float64) []report.SurveyKi
 		}
 		one := surveyedUnit{u, costs[i], float64(whole[kind]) / float64(units[kind])}
 		members[kind] = append(members[kind], one)
-		if model.IsInBlock(u.Name) {
+		if inside[u.Name] {
 			members[AllBlocks] = append(members[AllBlocks], one)
 		}
 	}

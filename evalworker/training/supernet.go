@@ -23,8 +23,9 @@ import (
 // distilled from its present predictions.
 type supernet struct {
 	*nas.Supernet
-	digest  string // of the space and its costs
-	group   int    // that nets and teacher are for; -1: none
+	levels  map[string]level.Level // of the space, by name
+	digest  string                 // of the space and its costs
+	group   int                    // that nets and teacher are for; -1: none
 	nets    [nas.PerStep]search.Candidate
 	teacher evaluator.Teacher    // nil: not needed yet
 	losses  [nas.PerStep]float64 // last NLL of each subnetwork, in nats a token
@@ -50,11 +51,21 @@ func readSupernet(folder string, smallest float64, s *evaluator.Slot) (*supernet
 	if of.Model != s.Key.Digest {
 		return nil, fault.Job("--subnets: %s is a run of another model", folder)
 	}
+	levels := map[string]level.Level{}
+	for _, u := range space.Units {
+		for _, choice := range u.Levels {
+			l, err := level.Parse(choice.Name)
+			if err != nil {
+				return nil, fault.Job("--subnets: %w", err)
+			}
+			levels[choice.Name] = l
+		}
+	}
 	net, err := nas.New(space, table, smallest)
 	if err != nil {
 		return nil, fault.Job("--subnets: %w", err)
 	}
-	return &supernet{Supernet: net, digest: space.Digest() + " " + table.Digest(), group: -1}, nil
+	return &supernet{Supernet: net, levels: levels, digest: space.Digest() + " " + table.Digest(), group: -1}, nil
 }
 
 // note returns the last losses, for people.
@@ -122,11 +133,7 @@ func (t *training) subnetworkGradient(ctx context.Context, n int, e examples, ca
 func (t *training) subnetwork(c search.Candidate, candidate model.Variant) (model.Variant, map[string]cut, error) {
 	v, cuts := maps.Clone(candidate), map[string]cut{}
 	for _, line := range t.supernet.Space().Config(c) {
-		unit := line[0]
-		l, err := level.Parse(line[1])
-		if err != nil {
-			return nil, nil, err
-		}
+		unit, l := line[0], t.supernet.levels[line[1]]
 		switch {
 		case l.Dense():
 		case l == level.Drop:
