@@ -54,7 +54,7 @@ func TestScalesExport(t *testing.T) {
 		if sizes[0] != sizes[1] {
 			t.Errorf("%s: %d bytes, before the training %d", c.format, sizes[1], sizes[0])
 		}
-		x, release, err := score.Subject(t.Context(), w.host, ExportInput{Model: j.Model, Config: j.Config, Delta: out.Delta, Text: j.Text, SeqLen: j.SeqLen, MaxWindows: 2})
+		x, release, err := score.Subject(t.Context(), w.host, ExportInput{Model: j.Model, Config: j.Config, Delta: out.Delta, Text: j.Text, SeqLen: j.SeqLen, MaxWindows: 2}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

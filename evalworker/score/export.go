@@ -39,14 +39,14 @@ func Export(ctx context.Context, h *host.Host, in writer.Input, report payload.R
 			in.Cache = shares.Keys
 		}
 	}
-	if in.Folder != "" && in.Within == 0 {
-		p, err := FindPoint(in.Folder, in.Point)
-		if err != nil {
+	var p *Point
+	if in.Folder != "" {
+		if p, err = FindPoint(in.Folder, in.Point); err != nil {
 			return writer.Result{}, err
 		}
-		in.Within = p.sizeLimit()
+		in.Within = cmp.Or(in.Within, p.sizeLimit())
 	}
-	x, release, err := Subject(ctx, h, in)
+	x, release, err := Subject(ctx, h, in, p)
 	if errors.Is(err, fault.ErrUnsupported) && in.Folder == "" {
 		return writer.WriteListed(ctx, h.Pool, in, err, report)
 	}
@@ -60,15 +60,12 @@ func Export(ctx context.Context, h *host.Host, in writer.Input, report payload.R
 	return writer.Write(ctx, x, in, report)
 }
 
-// Subject loads the candidate to export. The caller must release it.
-func Subject(ctx context.Context, h *host.Host, in writer.Input) (x *writer.Subject, release func(), err error) {
+// Subject loads the candidate to export: the point p of a run or, if p is nil, the model and the
+// levels that in names. The caller must release it.
+func Subject(ctx context.Context, h *host.Host, in writer.Input, p *Point) (x *writer.Subject, release func(), err error) {
 	key := evaluator.Key{Ref: in.Model, Numerics: evaluator.MustParseNumerics(cmp.Or(in.Numerics, jobs.NumericsExact))}
-	var p *Point
 	config, delta := in.Config, in.Delta
-	if in.Folder != "" {
-		if p, err = FindPoint(in.Folder, in.Point); err != nil {
-			return nil, nil, err
-		}
+	if p != nil {
 		key.Ref, key.Digest, key.Evaluator = p.Run.Job.Model, p.Run.Prepared.Model, host.ModelKey(p.Run).Evaluator
 		config, delta = filepath.Join(in.Folder, filepath.FromSlash(p.Config)), cmp.Or(in.Delta, p.healed)
 	}
