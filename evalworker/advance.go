@@ -3,14 +3,18 @@ package evalworker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"math"
+	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/price"
+	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -60,7 +64,7 @@ func (w *Workbench) Advance(ctx context.Context, in payload.AdvanceInput, report
 	if err != nil {
 		return out, err
 	}
-	if err := last.Systematic(); err != nil {
+	if err := allFailed(last); err != nil {
 		return out, err
 	}
 	var trials []search.Trial
@@ -98,7 +102,7 @@ func (w *Workbench) Advance(ctx context.Context, in payload.AdvanceInput, report
 	}
 	out.Step++
 	out.Ask, out.Candidates, out.Machines = rundir.StepFile(out.Step), len(trials), w.Machines()
-	out.Batches = batches(r, trials, last.SecondsPerToken(), w.host.Workers(r))
+	out.Batches = batches(r, trials, medianTokenSeconds(last), w.host.Workers(r))
 	if out.Build, err = w.host.BlocksFor(r, trials); err != nil {
 		return out, err
 	}
@@ -110,6 +114,36 @@ func (w *Workbench) Advance(ctx context.Context, in payload.AdvanceInput, report
 		return out, err
 	}
 	return out, durable.PublishJSON(r.Folder, out.Ask, rundir.LogEntry{Step: out.Step, State: state, Ask: rundir.Ask{Part: rundir.PartSearch, Trials: trials}})
+}
+
+// allFailed returns an error if none of the step's candidates could be scored, with the reason of
+// the first. Single candidates may fail, and lose against the others; if all do, more of them would
+// only spend the budget.
+func allFailed(st rundir.ScoredStep) error {
+	for _, t := range st.Scored {
+		if t.Score.Failed == "" || t.Slope { // a slope can fail where a score does not
+			return nil
+		}
+	}
+	if len(st.Scored) == 0 {
+		return nil
+	}
+	return fault.Mark(fault.ErrCandidate, fmt.Errorf("evalworker: none of the %d candidates of step %d could be scored: %s", len(st.Scored), st.Step, st.Scored[0].Score.Failed))
+}
+
+// medianTokenSeconds returns the median time per token of a step's scores, 0 if there are none.
+func medianTokenSeconds(st rundir.ScoredStep) float64 {
+	var list []float64
+	for _, t := range st.Scored {
+		if n := t.Score.Total(); n > 0 && t.Score.Failed == "" {
+			list = append(list, t.Score.Seconds/float64(n))
+		}
+	}
+	if len(list) == 0 {
+		return 0
+	}
+	slices.Sort(list)
+	return list[len(list)/2]
 }
 
 // saveBudget keeps a budget that the run was extended to, which holds when the run is resumed.
@@ -165,7 +199,7 @@ func (w *Workbench) history(r *rundir.Run, last rundir.ScoredStep, part corpus.W
 	identity := durable.Digest(durable.EncodeJSON(r.Prepared), durable.EncodeJSON(r.Job))
 	h := w.histories[r.Folder]
 	if h == nil || h.identity != identity || h.step > last.Step {
-		h = &history{identity: identity, archive: r.NewArchive(), step: -1}
+		h = &history{identity: identity, archive: results.NewArchive(r), step: -1}
 		w.histories[r.Folder] = h
 	}
 	for h.step < last.Step {
@@ -176,7 +210,7 @@ func (w *Workbench) history(r *rundir.Run, last rundir.ScoredStep, part corpus.W
 				return nil, err
 			}
 		}
-		h.archive.Add(r.Evaluations(st))
+		h.archive.Add(st.Evaluations)
 		h.step++
 	}
 	return h.archive, nil

@@ -1,10 +1,11 @@
-package rundir
+package evalworker
 
 import (
 	"encoding/json"
 	"os"
 	"path/filepath"
 
+	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/durable"
 )
 
@@ -14,30 +15,30 @@ import (
 const bankScores = "scores"
 
 // bankScore returns the path of the shared copy of a score, or "" if the run has no bank.
-func (r *Run) bankScore(digest string) string {
+func bankScore(r *rundir.Run, digest string) string {
 	if r.Prepared.Bank == nil {
 		return ""
 	}
 	return filepath.Join(r.BankDir(), bankScores, digest+".json")
 }
 
-// ScoreFromBank takes a held-out score from the bank into the run folder. ok is false if the bank
+// scoreFromBank takes a held-out score from the bank into the run folder. ok is false if the bank
 // has none.
-func (r *Run) ScoreFromBank(digest string) (s Score, ok bool) {
-	path := r.bankScore(digest)
+func scoreFromBank(r *rundir.Run, digest string) (s rundir.Score, ok bool) {
+	path := bankScore(r, digest)
 	if path == "" {
 		return s, false
 	}
 	data, err := os.ReadFile(path)
-	if err != nil || json.Unmarshal(data, &s) != nil || s.Digest != digest || s.Failed != "" || !s.has(len(s.Windows)) || len(s.Windows) == 0 {
+	if err != nil || json.Unmarshal(data, &s) != nil || s.Digest != digest || s.Failed != "" || !s.Has(len(s.Windows)) || len(s.Windows) == 0 {
 		return s, false
 	}
-	return s, r.WriteScore(s) == nil
+	return s, writeComplete(r, s) == nil
 }
 
-// ScoreToBank stores a held-out score in the bank.
-func (r *Run) ScoreToBank(s Score) {
-	if path := r.bankScore(s.Digest); path != "" && s.Failed == "" {
+// scoreToBank stores a held-out score in the bank.
+func scoreToBank(r *rundir.Run, s rundir.Score) {
+	if path := bankScore(r, s.Digest); path != "" && s.Failed == "" {
 		_ = durable.Write(path, durable.EncodeJSON(s)) // the run folder has it
 	}
 }

@@ -28,7 +28,7 @@ func (w *Workbench) Compare(ctx context.Context, folder string, report Reporter)
 	if err != nil {
 		return err
 	}
-	left, err := r.ReadFinal(jobdir.Left)
+	left, err := results.ReadFinal(r, jobdir.Left)
 	if err != nil {
 		return err
 	}

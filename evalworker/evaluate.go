@@ -63,7 +63,7 @@ func (w *Workbench) Evaluate(ctx context.Context, in payload.EvaluateInput, repo
 		}
 		s, ok, err := r.ReadScore(digest)
 		if !ok && a.Part == rundir.PartHeldOut && r.Prepared.Task == "" {
-			if s, ok = r.ScoreFromBank(digest); ok {
+			if s, ok = scoreFromBank(r, digest); ok {
 				err = nil
 			}
 		}
@@ -79,7 +79,7 @@ func (w *Workbench) Evaluate(ctx context.Context, in payload.EvaluateInput, repo
 		}
 		n := &pendingTrial{number: in.From + i, candidate: t.Candidate, windows: t.Windows, slope: t.Slope, final: a.Part == rundir.PartHeldOut}
 		n.levels = r.Assignment(t.Candidate)
-		n.score = r.PartialScore(digest, part.Pick(t.Windows).Numbers)
+		n.score = readPartial(r, digest, part.Pick(t.Windows).Numbers)
 		todo = append(todo, n)
 	}
 	if in.MarkFailed {
@@ -111,11 +111,11 @@ func failTrial(r *rundir.Run, t *pendingTrial, why string, out *payload.Evaluate
 // storeTrial stores the complete score of a trial.
 func storeTrial(r *rundir.Run, t *pendingTrial, out *payload.EvaluateResult) error {
 	rundir.Stamp(&t.score)
-	if err := r.WriteScore(t.score); err != nil {
+	if err := writeComplete(r, t.score); err != nil {
 		return err
 	}
 	if t.final {
-		r.ScoreToBank(t.score)
+		scoreToBank(r, t.score)
 	}
 	if t.score.Failed != "" {
 		out.Failed++

@@ -312,10 +312,10 @@ func TestPartial(t *testing.T) {
 			t.Errorf("%s: the partial score is still there: %v", name, err)
 		}
 	}
-	if err := r.WritePartial(begun); err != nil {
+	if err := writePartial(r, begun); err != nil {
 		t.Fatal(err)
 	}
-	if got := r.PartialScore(digest, want.Windows); !slices.Equal(got.KL, want.KL[:2]) {
+	if got := readPartial(r, digest, want.Windows); !slices.Equal(got.KL, want.KL[:2]) {
 		t.Errorf("a partial score was read as %+v", got)
 	}
 }
@@ -432,7 +432,7 @@ func TestMean(t *testing.T) {
 	for _, s := range []Score{{Seconds: 2, Tokens: []int{1}}, {Failed: "x"}, {Seconds: 1, Tokens: []int{1}}, {Seconds: 90, Tokens: []int{1}}} {
 		st.Scored = append(st.Scored, rundir.ScoredTrial{Score: s})
 	}
-	if got := st.SecondsPerToken(); got != 2 {
+	if got := medianTokenSeconds(st); got != 2 {
 		t.Errorf("median speed %v", got)
 	}
 }

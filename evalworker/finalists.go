@@ -25,7 +25,7 @@ func (w *Workbench) Finalists(ctx context.Context, in payload.FinalistsInput, re
 	if err != nil {
 		return payload.FinalistsResult{}, err
 	}
-	archive := r.NewArchive()
+	archive := results.NewArchive(r)
 	if in.Step >= 0 {
 		if archive, err = w.history(r, last, part); err != nil {
 			return payload.FinalistsResult{}, err
@@ -35,7 +35,7 @@ func (w *Workbench) Finalists(ctx context.Context, in payload.FinalistsInput, re
 	if err != nil {
 		return payload.FinalistsResult{}, err
 	}
-	return w.grouped(r, trials, groups, last.SecondsPerToken(), in.Groups)
+	return w.grouped(r, trials, groups, medianTokenSeconds(last), in.Groups)
 }
 
 // grouped returns how the trials of the final ask are to be measured. groups has the size of

@@ -253,7 +253,7 @@ func (w *Workbench) scoreHealed(ctx context.Context, r *rundir.Run, s *evaluator
 	if err != nil {
 		return h, scored, err
 	}
-	h = payload.HealedScore{Delta: delta.Digest, Score: r.HealedDigest(point.Levels, delta.Digest, part), Beside: more.Beside, Method: string(delta.Delta.Options.Method)}
+	h = payload.HealedScore{Delta: delta.Digest, Score: healedDigest(r, point.Levels, delta.Digest, part), Beside: more.Beside, Method: string(delta.Delta.Options.Method)}
 	if of == rundir.PartHeldOut {
 		if err := score.AnswerTask(ctx, r, s, h.Score, candidate, report); err != nil {
 			return h, scored, err
@@ -269,4 +269,20 @@ func (w *Workbench) scoreHealed(ctx context.Context, r *rundir.Run, s *evaluator
 	scored.Digest, scored.Windows = h.Score, part.Numbers
 	rundir.Stamp(&scored)
 	return h, scored, r.WriteScore(scored)
+}
+
+// healedDigest returns the digest that identifies the score of a model with a delta, as
+// [rundir.Run.Identify] does for a candidate.
+func healedDigest(r *rundir.Run, levels, delta string, w corpus.Windows) string {
+	about := durable.EncodeJSON(struct {
+		Version  int    `json:"version"`
+		Numerics string `json:"numerics"`
+		Model    string `json:"model"`
+		Teacher  string `json:"teacher,omitempty"`
+		Bank     string `json:"bank"`
+		Levels   string `json:"levels"`
+		Delta    string `json:"delta"`
+		SeqLen   int    `json:"seq_len"`
+	}{rundir.NumericsVersion, r.Prepared.ComputedBy(), r.Prepared.Model, r.Prepared.Teacher, r.Prepared.BankID(), levels, delta, r.Prepared.SeqLen})
+	return durable.Digest(about, w.Encode())
 }

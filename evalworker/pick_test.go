@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/runtest"
@@ -38,7 +39,7 @@ func TestPick(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			o, err := r.Begin()
+			o, _, err := r.OptimizerAfter(-1, corpus.Windows{})
 			if err != nil {
 				t.Fatal(err)
 			}

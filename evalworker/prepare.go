@@ -49,14 +49,11 @@ func (w *Workbench) Prepare(ctx context.Context, in payload.PrepareInput, report
 		}
 		p.Task = task.Digest(questions)
 		if job.TaskDigest != "" && job.TaskDigest != p.Task {
-			return out, rundir.OtherInputs(in.Folder, rundir.FileChanged("the task "+job.Task))
+			return out, jobs.ChangedSince("the task "+job.Task, "run", in.Folder)
 		}
 	}
 	if err := r.CheckSearch(); err != nil { // before anything is built
 		return out, fault.Mark(fault.ErrJob, err)
-	}
-	if err := rundir.Sweep(in.Folder); err != nil {
-		return out, err
 	}
 	if err := r.Pin(split, map[string][]byte{jobdir.Task: questions, jobdir.Imatrix: o.Imatrix}); err != nil {
 		return out, err

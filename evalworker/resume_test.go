@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/runtest"
 	"github.com/paretopress/paretopress/internal/durable"
@@ -80,7 +81,7 @@ func TestStoppedWhileMeasured(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var ask rundir.Final
+	var ask results.Final
 	if err := durable.ReadJSON(filepath.Join(folder, jobdir.Final), &ask); err != nil {
 		t.Fatal(err)
 	}

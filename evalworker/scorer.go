@@ -118,7 +118,7 @@ func (g *scorer) score(ctx context.Context, group []*pendingTrial) error {
 		}
 		stored = time.Now()
 		for _, t := range group {
-			if err := g.run.WritePartial(t.score); err != nil {
+			if err := writePartial(g.run, t.score); err != nil {
 				return err
 			}
 		}

@@ -100,16 +100,20 @@ func (l *local) scoreHeldOut(ctx context.Context, r *rundir.Run, candidates []se
 	if err := l.evaluate(ctx, jobdir.Curve, [][2]int{{0, len(all.Trials)}}); err != nil {
 		return nil, err
 	}
-	scored, err := r.ReadScores(all.Trials, part)
-	if err == nil && len(scored) < len(all.Trials) {
-		err = fmt.Errorf("evalworker: candidate %d of %s has no score", len(scored), jobdir.Curve)
-	}
-	if err != nil {
-		return nil, err
-	}
-	out := make([]objective.Scores[objective.Mean], len(scored))
-	for i, t := range scored {
-		out[i] = t.Score.Means()
+	out := make([]objective.Scores[objective.Mean], len(all.Trials))
+	for i, t := range all.Trials {
+		_, digest, err := r.Identify(t, part)
+		if err != nil {
+			return nil, err
+		}
+		s, ok, err := r.ReadScore(digest)
+		if err != nil {
+			return nil, err
+		}
+		if !ok {
+			return nil, fmt.Errorf("evalworker: candidate %d of %s has no score", i, jobdir.Curve)
+		}
+		out[i] = s.Means()
 	}
 	return out, nil
 }

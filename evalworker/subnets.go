@@ -12,7 +12,6 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/inputs"
-	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/evalworker/training"
 	"github.com/paretopress/paretopress/internal/durable"
@@ -50,7 +49,7 @@ func (w *Workbench) PrepareSubnets(_ context.Context, in payload.PrepareSubnetsI
 			return out, fmt.Errorf("evalworker: %w", err)
 		}
 	}
-	if err := durable.Sweep(in.Folder, rundir.StaleAfter); err != nil {
+	if err := durable.Sweep(in.Folder, durable.StaleAfter); err != nil {
 		return out, fmt.Errorf("evalworker: %w", err)
 	}
 	for _, s := range job.Plan(in.Folder) {

@@ -73,5 +73,5 @@ func (w *Workbench) openSurvey(ctx context.Context, folder string, levels []leve
 	}
 	r.Prepared = o.Pins(r.Space)
 	r.Prepared.Bank = o.BankHeader(level.LatestEdition, levels)
-	return r, c, r.PublishInputs(o.Split, nil)
+	return r, c, r.Pin(o.Split, nil)
 }

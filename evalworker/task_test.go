@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/paretopress/paretopress/evalworker/results"
-	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/runtest"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -92,7 +91,7 @@ func TestErrorObjective(t *testing.T) {
 			}
 		}
 	}
-	var f rundir.Final
+	var f results.Final
 	if err := durable.ReadJSON(filepath.Join(folder, jobdir.Final), &f); err != nil {
 		t.Fatal(err)
 	}

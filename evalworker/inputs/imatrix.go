@@ -38,7 +38,7 @@ func ReadImatrix(job jobs.Run, folder string) (data []byte, err error) {
 		return nil, fault.Job("--imatrix: %w", err)
 	}
 	if digest := imatrixDigest(data); job.ImatrixDigest != "" && job.ImatrixDigest != digest {
-		return nil, rundir.OtherInputs(folder, rundir.FileChanged("the importance file "+job.Imatrix))
+		return nil, jobs.ChangedSince("the importance file "+job.Imatrix, "run", folder)
 	}
 	return data, nil
 }

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
-	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/selftext"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/generaltext"
@@ -28,13 +27,13 @@ func ownWindows(job jobs.Run) int {
 		return jobs.OwnWindows
 	}
 	calibration := (job.CalibrationTokens + int64(job.SeqLen) - 1) / int64(job.SeqLen)
-	return int(min(max(4*rundir.MinWindows, (calibration+1)/2*4), jobs.OwnWindows))
+	return int(min(max(4*jobs.MinWindows, (calibration+1)/2*4), jobs.OwnWindows))
 }
 
 // takesGeneral reports whether a job that names no text takes the text in package generaltext.
 // Healing learns from what the model itself writes. So do jobs that need a longer text.
 func takesGeneral(job jobs.Run) bool {
-	return job.Heal == "" && 2*job.CalibrationTokens <= generaltext.Tokens && 2*rundir.MinWindows*job.SeqLen <= generaltext.Tokens
+	return job.Heal == "" && 2*job.CalibrationTokens <= generaltext.Tokens && 2*jobs.MinWindows*job.SeqLen <= generaltext.Tokens
 }
 
 // WithGeneral returns a job that names the text of package generaltext if it gets that one.

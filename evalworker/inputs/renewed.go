@@ -101,7 +101,7 @@ func CheckInputs(folder string, job jobs.Run) error {
 	if err != nil || len(changed) == 0 {
 		return err
 	}
-	return rundir.OtherInputs(folder, rundir.FileChanged(changed[0]))
+	return jobs.ChangedSince(changed[0], "run", folder)
 }
 
 // newer reports whether a file, or one below a folder or of a pattern, was written, moved or linked

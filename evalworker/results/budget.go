@@ -60,7 +60,7 @@ const BuiltTokens = 1 << 13
 // answers stay in any case. It returns the baselines that are left out, and orders the candidates
 // in groups: the answers with the dense model, those whose levels the search has built, what an
 // answer is compared with, and the rest. groups has the number of candidates in each.
-func (f *finalBuilder) limit(tokens int64) (left rundir.Final, groups []int) {
+func (f *finalBuilder) limit(tokens int64) (left Final, groups []int) {
 	rank, found := make([]int, len(f.final.Trials)), make([]bool, len(f.final.Trials))
 	for i := range rank {
 		rank[i] = rankOther
@@ -84,7 +84,7 @@ func (f *finalBuilder) limit(tokens int64) (left rundir.Final, groups []int) {
 	seqLen := int64(f.run.Prepared.SeqLen)
 	n := int(min(tokens/(seqLen*int64(wanted)), int64(len(f.windows))))
 	if n < len(f.windows) { // a power of two, so that runs for several sizes share their scores
-		n = max(1<<bits.Len(uint(n))/2, rundir.MinWindows)
+		n = max(1<<bits.Len(uint(n))/2, jobs.MinWindows)
 	}
 	windows := corpus.Spread(len(f.windows), n)
 	var kept [4][]int
@@ -114,7 +114,7 @@ func (f *finalBuilder) limit(tokens int64) (left rundir.Final, groups []int) {
 		compared[r.Trial] = compared[r.Trial] || r.Role != RolePoint
 	}
 	left = f.take(slices.DeleteFunc(out, func(i int) bool { return !compared[i] }), windows)
-	left.Roles = slices.DeleteFunc(left.Roles, func(r rundir.Role) bool { return r.Role == RolePoint })
+	left.Roles = slices.DeleteFunc(left.Roles, func(r Role) bool { return r.Role == RolePoint })
 	f.final = f.take(slices.Concat(kept[:]...), windows)
 	for _, g := range kept {
 		if len(g) > 0 {
@@ -144,7 +144,7 @@ func (f *finalBuilder) lacks(trial int, there levelSet) (share float64) {
 }
 
 // take returns the final ask with only the given trials, in that order, on some windows.
-func (f *finalBuilder) take(trials, windows []int) rundir.Final {
+func (f *finalBuilder) take(trials, windows []int) Final {
 	out, at := f.final, map[int]int{} // new index by old
 	out.Trials, out.Roles = nil, nil
 	for i, old := range trials {
@@ -171,7 +171,7 @@ const (
 )
 
 // rank returns how important it is to measure a candidate in a role.
-func (f *finalBuilder) rank(r rundir.Role) int {
+func (f *finalBuilder) rank(r Role) int {
 	answer := func() bool {
 		return slices.Contains(f.answers, front.PointID(f.run.Phenotype(f.final.Trials[r.Trial].Candidate)))
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/runtest"
@@ -26,7 +27,7 @@ func TestHeldOutShare(t *testing.T) {
 		t.Fatalf("%d candidates, %v", len(a.Trials), err)
 	}
 
-	optimizer, err := r.Begin()
+	optimizer, _, err := r.OptimizerAfter(-1, corpus.Windows{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +53,7 @@ func TestHeldOutShare(t *testing.T) {
 		}
 	}
 	f.limit(1)
-	if len(f.final.Trials) != 2 || len(f.final.Trials[0].Windows) != rundir.MinWindows {
+	if len(f.final.Trials) != 2 || len(f.final.Trials[0].Windows) != jobs.MinWindows {
 		t.Errorf("%d candidates on %d windows remain of a share of nothing", len(f.final.Trials), len(f.final.Trials[0].Windows))
 	}
 }

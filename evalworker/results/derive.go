@@ -81,7 +81,7 @@ func deriveFront(r *rundir.Run, in payload.ReportInput) (*reportBuilder, front.F
 // newReportBuilder reads what a report is derived from: the log, its scores, and the scores of the
 // candidates in some files like final.json.
 func newReportBuilder(r *rundir.Run, in payload.ReportInput, asks ...string) (*reportBuilder, error) {
-	rep := &reportBuilder{run: r, partial: in.Partial || in.Stopped, unfinished: in.Partial || in.Healing, archive: r.NewArchive(), last: map[string]rundir.Score{}, candidates: map[string]search.Candidate{}, final: map[string]*finalScore{}}
+	rep := &reportBuilder{run: r, partial: in.Partial || in.Stopped, unfinished: in.Partial || in.Healing, archive: NewArchive(r), last: map[string]rundir.Score{}, candidates: map[string]search.Candidate{}, final: map[string]*finalScore{}}
 	if err := rep.readLog(in.Step); err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ type finalScore struct {
 	phenotype string
 	score     *rundir.Score // nil if there is none
 	answers   []int         // to the questions of the job's task; nil if there are none
-	roles     []rundir.Role
+	roles     []Role
 }
 
 // Evaluation is a line of evaluations.jsonl: one evaluation of the search. Lines are in the order
@@ -177,33 +177,24 @@ func (p *reportBuilder) readLog(last int) error {
 			return err
 		}
 	}
-	var latest rundir.ScoredStep // last complete step
 	for n := 0; n <= last; n++ {
 		st, err := r.ReadScoredStep(n, part)
-		var incomplete *rundir.IncompleteError
-		if p.partial && errors.As(err, &incomplete) {
+		if p.partial && errors.Is(err, rundir.ErrNoScore) {
 			break
 		}
 		if err != nil {
 			return err
 		}
-		evaluations := r.Evaluations(st)
-		p.archive.Add(evaluations)
-		for i, e := range evaluations {
+		p.archive.Add(st.Evaluations)
+		for i, e := range st.Evaluations {
 			p.add(st, i, e)
 		}
 		p.steps++
-		latest = st
 	}
-	var optimizer search.Optimizer
-	switch {
-	case p.steps > 0:
-		optimizer, err = r.Tell(latest)
-	case r.Costs != nil: // their pick is an answer without any step
-		optimizer, err = r.Begin()
-	default:
+	if p.steps == 0 && r.Costs == nil { // with costs, their pick is an answer without any step
 		return nil
 	}
+	optimizer, _, err := r.OptimizerAfter(p.steps-1, part)
 	if err == nil {
 		p.progress = optimizer.Progress()
 	}
@@ -228,7 +219,7 @@ func (p *reportBuilder) add(st rundir.ScoredStep, i int, e search.Evaluation) {
 // a partial report, missing ones are not an error.
 func (p *reportBuilder) readFinal(name string) error {
 	r := p.run
-	ask, err := r.ReadFinal(name)
+	ask, err := ReadFinal(r, name)
 	if p.partial && errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -334,10 +325,28 @@ func MeasuredOf(s *rundir.Score) *front.Measured {
 	return &front.Measured{Windows: len(s.Windows), Tokens: s.Total(), Scores: s.Means(), PerToken: s.Positions.Summary()}
 }
 
+// onWindows returns the part of a score for some of its windows.
+func onWindows(s *rundir.Score, windows []int) rundir.Score {
+	out := rundir.Score{Windows: windows}
+	from := s.Scores()
+	to := out.Scores()
+	for i, number := range s.Windows {
+		if !slices.Contains(windows, number) {
+			continue
+		}
+		out.Tokens = append(out.Tokens, s.Tokens[i])
+		for _, o := range objective.List() {
+			*to.Of(o) = append(*to.Of(o), (*from.Of(o))[i])
+		}
+	}
+	out.Sums = objective.Sums(to)
+	return out
+}
+
 // domains returns the means of a score on held-out text for each text, if there are several.
 func domains(r *rundir.Run, s *rundir.Score) (list []front.DomainScore) {
 	for _, d := range r.Prepared.Domains {
-		part := s.Only(d.Windows)
+		part := onWindows(s, d.Windows)
 		list = append(list, front.DomainScore{Name: d.Name, Scores: part.Means()})
 	}
 	return list

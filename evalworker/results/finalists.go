@@ -92,7 +92,7 @@ func Choose(ctx context.Context, h *host.Host, r *rundir.Run, step int, archive 
 // finalBuilder collects the candidates of the final ask without duplicates.
 type finalBuilder struct {
 	run     *rundir.Run
-	final   rundir.Final
+	final   Final
 	windows []int
 	known   map[string]int // trials by phenotype
 	finals  []search.Candidate
@@ -108,7 +108,7 @@ func (f *finalBuilder) add(c search.Candidate, as, of string) {
 		f.known[key] = at
 		f.final.Trials = append(f.final.Trials, search.Trial{ID: at, Candidate: c, Windows: f.windows})
 	}
-	if n := (rundir.Role{Trial: at, Role: as, Of: of}); !slices.Contains(f.final.Roles, n) {
+	if n := (Role{Trial: at, Role: as, Of: of}); !slices.Contains(f.final.Roles, n) {
 		f.final.Roles = append(f.final.Roles, n)
 	}
 }

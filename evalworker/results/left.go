@@ -21,7 +21,7 @@ func LeftOut(folder string) (n int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	left, err := r.ReadFinal(jobdir.Left)
+	left, err := ReadFinal(r, jobdir.Left)
 	if errors.Is(err, fs.ErrNotExist) { // runs of earlier versions left nothing out
 		return 0, nil
 	}

@@ -32,7 +32,7 @@ func TestCompare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all, err := r.ReadFinal(jobdir.Final)
+	all, err := results.ReadFinal(r, jobdir.Final)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func TestCompare(t *testing.T) {
 	if len(groups) != 1 || len(left.Trials) < 3 || len(kept.Trials) != 2 {
 		t.Fatalf("%d of %d candidates are left out, groups %v", len(left.Trials), len(all.Trials), groups)
 	}
-	for _, ask := range []*rundir.Final{&left, &kept} { // all windows, to compare with the whole run
+	for _, ask := range []*results.Final{&left, &kept} { // all windows, to compare with the whole run
 		for i := range ask.Trials {
 			ask.Trials[i].Windows = all.Trials[0].Windows
 		}

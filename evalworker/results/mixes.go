@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/front"
-	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/search"
 )
@@ -29,7 +28,7 @@ func (p *reportBuilder) mixes(points []front.Point) []front.Compressed {
 	add := func(roles ...string) bool {
 		var best *finalScore
 		for _, f := range p.finals {
-			if f.score == nil || !slices.ContainsFunc(f.roles, func(r rundir.Role) bool { return slices.Contains(roles, r.Role) }) ||
+			if f.score == nil || !slices.ContainsFunc(f.roles, func(r Role) bool { return slices.Contains(roles, r.Role) }) ||
 				!p.run.Space.Meets(target, f.candidate) || // the search also measures other sizes
 				slices.ContainsFunc(list, func(c front.Compressed) bool { return alike(p.candidates[c.Levels], f.candidate) }) {
 				continue

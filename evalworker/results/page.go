@@ -31,7 +31,7 @@ func ReadPage(folder string) (report.Run, error) {
 	if err != nil {
 		return report.Run{}, err
 	}
-	if _, err := r.ReadFinal(jobdir.Final); err != nil && !errors.Is(err, fs.ErrNotExist) { // for the levels of baselines
+	if _, err := ReadFinal(r, jobdir.Final); err != nil && !errors.Is(err, fs.ErrNotExist) { // for the levels of baselines
 		return report.Run{}, err
 	}
 	return page(r, front)

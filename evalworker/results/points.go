@@ -41,7 +41,7 @@ func (p *reportBuilder) points() []front.Point {
 		add(e.Digest, e.Candidate, false)
 	}
 	for _, f := range p.finals {
-		if f.score != nil && slices.ContainsFunc(f.roles, func(r rundir.Role) bool { return r.Role == RolePoint }) {
+		if f.score != nil && slices.ContainsFunc(f.roles, func(r Role) bool { return r.Role == RolePoint }) {
 			add(f.phenotype, f.candidate, false)
 		}
 	}
@@ -101,7 +101,7 @@ func (p *reportBuilder) beats(a, b front.Point) bool {
 		return false
 	}
 	worse, better := s.Minus(t), false
-	for _, o := range p.run.Objectives() {
+	for _, o := range objectivesOf(p.run) {
 		d := 0.0
 		switch {
 		case !o.Additive:
@@ -144,7 +144,7 @@ func (p *reportBuilder) point(id, phenotype string, c search.Candidate) front.Po
 // there, otherwise on the windows of the search. If both were never scored on the same text, the
 // search's own decision stands, and covers returns false.
 func (p *reportBuilder) covers(a, b front.Point) bool {
-	objectives := p.run.Objectives()
+	objectives := objectivesOf(p.run)
 	for _, o := range objectives {
 		if o.Additive && b.Of(o.Objective) < a.Of(o.Objective) {
 			return false
@@ -192,7 +192,7 @@ func (p *reportBuilder) better(id string, of *finalScore) (best *finalScore, as 
 		if f.score == nil || f.score.Means().KL.Value >= lowest {
 			continue
 		}
-		if at := slices.IndexFunc(f.roles, func(r rundir.Role) bool { return r.Of == id && r.Role != RolePoint }); at >= 0 {
+		if at := slices.IndexFunc(f.roles, func(r Role) bool { return r.Of == id && r.Role != RolePoint }); at >= 0 {
 			best, as, lowest = f, f.roles[at].Role, f.score.Means().KL.Value
 		}
 	}
@@ -205,7 +205,7 @@ func (p *reportBuilder) gain(id string, of *finalScore) *front.Gain {
 		return nil
 	}
 	for _, f := range p.finals { // in the order of trials, so that the choice is the same every time if several match
-		if f.score == nil || !slices.ContainsFunc(f.roles, func(r rundir.Role) bool { return r.Role == RoleUniform && r.Of == id }) {
+		if f.score == nil || !slices.ContainsFunc(f.roles, func(r Role) bool { return r.Role == RoleUniform && r.Of == id }) {
 			continue
 		}
 		c := p.compressed(f.phenotype, f.candidate)

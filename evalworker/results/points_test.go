@@ -40,7 +40,7 @@ func TestFrontBeyondNoise(t *testing.T) {
 	thinned, decided, moved := 0, 0, 0
 	for seed := range uint64(50) {
 		rng := rand.New(rand.NewPCG(seed, 9))
-		p := &reportBuilder{run: r, archive: r.NewArchive(), last: map[string]rundir.Score{}, candidates: map[string]search.Candidate{}, final: map[string]*finalScore{}}
+		p := &reportBuilder{run: r, archive: NewArchive(r), last: map[string]rundir.Score{}, candidates: map[string]search.Candidate{}, final: map[string]*finalScore{}}
 		noise := func(n int) (list []float64) {
 			for range n {
 				list = append(list, 3+rng.NormFloat64())
@@ -60,7 +60,7 @@ func TestFrontBeyondNoise(t *testing.T) {
 			stage = append(stage, search.Evaluation{Candidate: c, Digest: phenotype, Bytes: r.Space.Bytes(c), Scores: objective.Values(p.last[phenotype].Means()), Tokens: 40})
 			if rng.IntN(2) == 0 && p.final[phenotype] == nil {
 				s := noisyScore(rng, kl, onHeldOut)
-				f := &finalScore{candidate: c, phenotype: phenotype, score: &s, roles: []rundir.Role{{Role: RolePoint}}}
+				f := &finalScore{candidate: c, phenotype: phenotype, score: &s, roles: []Role{{Role: RolePoint}}}
 				p.final[phenotype], p.finals = f, append(p.finals, f)
 			}
 		}
@@ -138,7 +138,7 @@ func TestRivals(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rep := &reportBuilder{run: r, archive: r.NewArchive(), last: map[string]rundir.Score{}, candidates: map[string]search.Candidate{}, final: map[string]*finalScore{}}
+	rep := &reportBuilder{run: r, archive: NewArchive(r), last: map[string]rundir.Score{}, candidates: map[string]search.Candidate{}, final: map[string]*finalScore{}}
 	if err := rep.readLog(last); err != nil {
 		t.Fatal(err)
 	}

@@ -32,20 +32,6 @@ type LogEntry struct {
 	Ask
 }
 
-// Final is the content of final.json: the candidates to be measured on held-out text.
-type Final struct {
-	Step int `json:"step"` // last step that the front includes
-	Ask
-	Roles []Role `json:"roles"`
-}
-
-// Role says why a candidate is measured. A candidate can have several roles.
-type Role struct {
-	Trial int    `json:"trial"`
-	Role  string `json:"role"`
-	Of    string `json:"of,omitempty"` // id of the point that a candidate is to be compared with
-}
-
 // StepFile returns the path of a file of the log, relative to the run folder.
 func StepFile(n int) string { return fmt.Sprintf("%s/%06d.json", jobdir.Log, n) }
 
@@ -86,22 +72,6 @@ func (r *Run) ReadAsk(name string) (Ask, error) {
 		return a, err
 	}
 	return a, r.Widen(a.Beside)
-}
-
-// ReadFinal reads final.json, or the baselines that were left out of it.
-func (r *Run) ReadFinal(name string) (ask Final, err error) {
-	if err = durable.ReadJSON(filepath.Join(r.Folder, name), &ask); err != nil {
-		return ask, err
-	}
-	if err := r.Widen(ask.Beside); err != nil {
-		return ask, err
-	}
-	for _, role := range ask.Roles {
-		if role.Trial < 0 || role.Trial >= len(ask.Trials) {
-			return ask, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s has a role for candidate %d of %d", name, role.Trial, len(ask.Trials)))
-		}
-	}
-	return ask, nil
 }
 
 // Widen lets candidates have levels that the run's space lacks: see [Ask.Beside]. They follow the

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -30,23 +29,7 @@ func (r *Run) HealedName(point string, compare int) string {
 	return filepath.Join(HealFolder(r.Folder, point), name)
 }
 
-// ReadHealed reads the result of healing a point; see healedName.
+// ReadHealed reads the result of healing a point; see [Run.HealedName].
 func (r *Run) ReadHealed(point string, compare int) (h Healed, err error) {
 	return h, durable.ReadJSON(r.HealedName(point, compare), &h)
-}
-
-// HealedDigest returns the digest that identifies the score of a model with a delta, as scoreDigest
-// does for a candidate.
-func (r *Run) HealedDigest(levels, delta string, w corpus.Windows) string {
-	about := durable.EncodeJSON(struct {
-		Version  int    `json:"version"`
-		Numerics string `json:"numerics"`
-		Model    string `json:"model"`
-		Teacher  string `json:"teacher,omitempty"`
-		Bank     string `json:"bank"`
-		Levels   string `json:"levels"`
-		Delta    string `json:"delta"`
-		SeqLen   int    `json:"seq_len"`
-	}{NumericsVersion, r.Prepared.ComputedBy(), r.Prepared.Model, r.Prepared.Teacher, r.Prepared.BankID(), levels, delta, r.Prepared.SeqLen})
-	return durable.Digest(about, w.Encode())
 }

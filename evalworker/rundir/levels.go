@@ -7,6 +7,7 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/space"
 )
@@ -71,4 +72,21 @@ func (r *Run) BlockOf(module string) int {
 		return block
 	}
 	return r.Prepared.Blocks
+}
+
+// Size returns what a candidate costs without evaluating it.
+func (r *Run) Size(c search.Candidate) objective.Size {
+	s := objective.Size{Bytes: r.Space.Bytes(c), Times: r.times.Of(c)}
+	for u, i := range c {
+		if !r.Space.Active(c, u) {
+			continue
+		}
+		unit, l := &r.Space.Units[u], r.Levels[u][i]
+		weights := unit.Params
+		if l.Narrower() {
+			weights = unit.Levels[i].Bytes / level.DenseBytes // the weights that are left
+		}
+		s.MACs += l.MACs(weights)
+	}
+	return s
 }

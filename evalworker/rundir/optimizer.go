@@ -68,18 +68,24 @@ func (r *Run) CheckSearch() error {
 // 0 it is the optimiser before the first step.
 func (r *Run) OptimizerAfter(n int, part corpus.Windows) (o search.Optimizer, last ScoredStep, err error) {
 	if n < 0 {
-		o, err = r.Begin()
+		o, err = r.begin()
 		return o, last, err
 	}
-	if last, err = r.ReadScoredStep(n, part); err == nil {
-		o, err = r.Tell(last)
+	if last, err = r.ReadScoredStep(n, part); err != nil {
+		return nil, last, err
 	}
-	return o, last, err
+	if o, err = r.Restore(last.LogEntry); err != nil {
+		return nil, last, err
+	}
+	if err := o.Tell(last.results()); err != nil {
+		return nil, last, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s: %w", StepFile(n), err))
+	}
+	return o, last, nil
 }
 
-// Begin starts the optimiser, or restores its initial state from the log. The job's budget may have
+// begin starts the optimiser, or restores its initial state from the log. The job's budget may have
 // been raised since then, but the schedule of a search always follows from its first budget.
-func (r *Run) Begin() (search.Optimizer, error) {
+func (r *Run) begin() (search.Optimizer, error) {
 	first, err := r.ReadStep(0)
 	if errors.Is(err, fs.ErrNotExist) {
 		o, err := search.New(r.Job.Method, r.SearchJob())
@@ -98,18 +104,6 @@ func (r *Run) Restore(s LogEntry) (search.Optimizer, error) {
 		return nil, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s: %w", StepFile(s.Step), err))
 	}
 	return o, nil
-}
-
-// Tell restores the optimiser of a step and tells it the step's scores.
-func (r *Run) Tell(st ScoredStep) (search.Optimizer, error) {
-	optimizer, err := r.Restore(st.LogEntry)
-	if err != nil {
-		return nil, err
-	}
-	if err := optimizer.Tell(st.results()); err != nil {
-		return nil, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s: %w", StepFile(st.Step), err))
-	}
-	return optimizer, nil
 }
 
 // Cheapest returns the first answers by the run's table of costs.

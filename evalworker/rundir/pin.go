@@ -7,31 +7,36 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/search"
 )
 
-// Pin writes the inputs that the run is pinned to. prepared.json comes last, so that if it exists,
-// the other files do as well.
+// Pin removes what crashes left in the folder and writes the inputs that the run is pinned to.
+// files holds copies of the files that the job names, by their names in the folder; nil content
+// stands for no file. If the folder is pinned to other inputs, the error matches
+// [fault.ErrChanged].
 func (r *Run) Pin(split corpus.Split, files map[string][]byte) error {
-	err := r.PublishInputs(split, files)
-	if errors.Is(err, durable.ErrConflict) {
-		if what := r.changed(); what != "" {
-			return OtherInputs(r.Folder, what)
-		}
-		return fault.Mark(fault.ErrChanged, fmt.Errorf("evalworker: model, text or job are not those that the run in %s began with: %w", r.Folder, err))
+	if err := sweep(r.Folder); err != nil {
+		return err
 	}
-	return err
+	err := r.publish(split, files)
+	if !errors.Is(err, durable.ErrConflict) {
+		return err
+	}
+	if changed := r.changed(); changed != nil {
+		return changed
+	}
+	return fault.Mark(fault.ErrChanged, fmt.Errorf("evalworker: model, text or job are not those that the run in %s began with: %w", r.Folder, err))
 }
 
-// PublishInputs also writes copies of files that the job names, by their names in the folder; nil
-// stands for none.
-func (r *Run) PublishInputs(split corpus.Split, files map[string][]byte) error {
+// publish writes the files of [Run.Pin]. prepared.json comes last, so that if it exists, the other
+// files do as well.
+func (r *Run) publish(split corpus.Split, files map[string][]byte) error {
 	for _, part := range []struct {
 		name    string
 		windows corpus.Windows
@@ -54,14 +59,10 @@ func (r *Run) PublishInputs(split corpus.Split, files map[string][]byte) error {
 	return durable.PublishJSON(r.Folder, jobdir.Prepared, r.Prepared)
 }
 
-// StaleAfter is the age at which a temporary file must be left over from a crash. No file takes
-// that long to write.
-const StaleAfter = 10 * time.Minute
-
-// Sweep removes the temporary files that crashes left behind in a run folder.
-func Sweep(folder string) error {
+// sweep removes the temporary files that crashes left behind in a run folder.
+func sweep(folder string) error {
 	for _, dir := range []string{".", jobdir.Tokens, jobdir.Log, jobdir.Scores, jobdir.Configs} {
-		if err := durable.Sweep(filepath.Join(folder, dir), StaleAfter); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := durable.Sweep(filepath.Join(folder, dir), durable.StaleAfter); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("evalworker: %w", err)
 		}
 	}
@@ -103,34 +104,26 @@ func (r *Run) inputs() []input {
 		input{what: "the target of the search", value: p.Target}, input{what: "versions of the methods", value: operators})
 }
 
-// changed returns the first input that differs from those that the run in the folder began with. It
-// returns an empty string if the folder does not say.
-func (r *Run) changed() string {
+// changed returns an error that names the first input that has changed since the run in the folder
+// began, or nil if the folder does not say.
+func (r *Run) changed() error {
 	old := &Run{Space: new(search.Space)}
 	if durable.ReadJSON(filepath.Join(r.Folder, jobdir.Prepared), &old.Prepared) != nil || durable.ReadJSON(filepath.Join(r.Folder, jobdir.Space), old.Space) != nil {
-		return ""
+		return nil
+	}
+	other := func(what string) error {
+		return fault.Mark(fault.ErrChanged, fmt.Errorf("evalworker: the run in %s began with other inputs: %s", r.Folder, what))
 	}
 	now := r.inputs()
 	for i, was := range old.inputs() {
 		switch {
 		case i == len(now) || was.what != now[i].what:
-			return "there are no " + was.what
+			return other("there are no " + was.what)
 		case was.value != now[i].value && now[i].file != "":
-			return FileChanged(was.what + " " + now[i].file)
+			return jobs.ChangedSince(was.what+" "+now[i].file, "run", r.Folder)
 		case was.value != now[i].value:
-			return fmt.Sprintf("%s: was %s, now %s", was.what, cmp.Or(was.value, "none"), cmp.Or(now[i].value, "none"))
+			return other(fmt.Sprintf("%s: was %s, now %s", was.what, cmp.Or(was.value, "none"), cmp.Or(now[i].value, "none")))
 		}
 	}
-	return ""
-}
-
-// FileChanged says that a file is not as it was when a run began, and how to go on.
-func FileChanged(name string) string {
-	return name + " has changed since; bring it back, or begin another run"
-}
-
-// OtherInputs returns the error of a run that cannot go on, since its inputs are others than those
-// that it began with; what names the first.
-func OtherInputs(folder, what string) error {
-	return fault.Mark(fault.ErrChanged, fmt.Errorf("evalworker: the run in %s began with other inputs: %s", folder, what))
+	return nil
 }

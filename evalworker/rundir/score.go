@@ -41,8 +41,8 @@ func (s Score) Total() int64 {
 	return n
 }
 
-// has reports whether the score has values for exactly n windows.
-func (s Score) has(n int) bool {
+// Has reports whether the score has values for exactly n windows.
+func (s Score) Has(n int) bool {
 	sums := s.Scores()
 	for _, o := range objective.List() {
 		if len(*sums.Of(o)) != n {
@@ -50,24 +50,6 @@ func (s Score) has(n int) bool {
 		}
 	}
 	return len(s.Tokens) == n
-}
-
-// Only returns the part of a score for some of its windows.
-func (s Score) Only(windows []int) Score {
-	out := Score{Windows: windows}
-	from := s.Scores()
-	to := out.Scores()
-	for i, number := range s.Windows {
-		if !slices.Contains(windows, number) {
-			continue
-		}
-		out.Tokens = append(out.Tokens, s.Tokens[i])
-		for _, o := range objective.List() {
-			*to.Of(o) = append(*to.Of(o), (*from.Of(o))[i])
-		}
-	}
-	out.Sums = objective.Sums(to)
-	return out
 }
 
 // Means returns the mean scores over all windows.

@@ -63,7 +63,7 @@ func (r *Run) ReadScore(digest string) (s Score, ok bool, err error) {
 	if err := json.Unmarshal(data, &s); err != nil {
 		return s, false, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s: %w", name, err))
 	}
-	if n := len(s.Windows); s.Digest != digest || s.Failed == "" && (n == 0 || !s.has(n)) {
+	if n := len(s.Windows); s.Digest != digest || s.Failed == "" && (n == 0 || !s.Has(n)) {
 		return s, false, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s is not the score that its name says", name))
 	}
 	return s, true, nil
@@ -75,39 +75,7 @@ func (r *Run) WriteScore(s Score) error {
 	if err := durable.Write(filepath.Join(r.Folder, jobdir.Scores, s.Digest+".json"), durable.EncodeJSON(s)); err != nil {
 		return fmt.Errorf("evalworker: %w", err)
 	}
-	_ = os.Remove(r.partialFile(s.Digest)) // no longer needed, but harmless if it cannot be removed
 	return r.UploadScore(s.Digest + ".json")
-}
-
-// partialFile returns the path of an incomplete score, which has the scores of the first windows.
-func (r *Run) partialFile(digest string) string {
-	return filepath.Join(r.Folder, jobdir.Scores, digest+".part")
-}
-
-// WritePartial stores an incomplete score.
-func (r *Run) WritePartial(s Score) error {
-	if err := durable.Write(r.partialFile(s.Digest), durable.EncodeJSON(s)); err != nil {
-		return fmt.Errorf("evalworker: %w", err)
-	}
-	return nil
-}
-
-// PartialScore returns the incomplete score with the given digest, or an empty one if there is none
-// or it cannot be read.
-func (r *Run) PartialScore(digest string, windows []int) Score {
-	fresh := Score{Digest: digest, Windows: windows}
-	data, err := os.ReadFile(r.partialFile(digest))
-	if err != nil {
-		return fresh
-	}
-	var s Score
-	if err := json.Unmarshal(data, &s); err != nil || s.Digest != digest || !slices.Equal(s.Windows, windows) {
-		return fresh
-	}
-	if n := len(s.Tokens); s.Failed != "" || n > len(windows) || !s.has(n) {
-		return fresh
-	}
-	return s
 }
 
 // Identify checks that a trial fits the space and the part of the text, and returns its phenotype
@@ -149,16 +117,24 @@ func (r *Run) UploadScore(name string) error {
 	return r.Upload.Put(name, data)
 }
 
-// AnswersFile returns the path of the answers of the model that has the given score on held-out
+// answersFile returns the path of the answers of the model that has the given score on held-out
 // text, by the digest of the score.
-func (r *Run) AnswersFile(score string) string {
+func (r *Run) answersFile(score string) string {
 	return filepath.Join(r.Folder, jobdir.Scores, score+".answers")
+}
+
+// WriteAnswers stores a model's answers to the questions of the job's task.
+func (r *Run) WriteAnswers(score string, given []int) error {
+	if err := durable.Write(r.answersFile(score), durable.EncodeJSON(given)); err != nil {
+		return fmt.Errorf("evalworker: %w", err)
+	}
+	return r.UploadScore(filepath.Base(r.answersFile(score)))
 }
 
 // ReadAnswers reads a file of answers. It returns nil if there is none, if it is damaged, or if the
 // model's output was not finite.
 func (r *Run) ReadAnswers(score string) (given []int) {
-	if durable.ReadJSON(r.AnswersFile(score), &given) != nil {
+	if durable.ReadJSON(r.answersFile(score), &given) != nil {
 		return nil
 	}
 	return given

@@ -48,7 +48,7 @@ func (r *Run) FinalWindows() (corpus.Windows, error) {
 	if err != nil {
 		return part, err
 	}
-	var ask Final
+	var ask Ask
 	err = durable.ReadJSON(filepath.Join(r.Folder, jobdir.Final), &ask)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(ask.Trials) == 0 {
 		return part, nil
@@ -58,7 +58,3 @@ func (r *Run) FinalWindows() (corpus.Windows, error) {
 	}
 	return part.Pick(ask.Trials[0].Windows), nil
 }
-
-// MinWindows is the least number of held-out windows that a model is measured on, if the text has
-// as many: a run that is short of time measures fewer models instead.
-const MinWindows = 8

@@ -2,7 +2,6 @@ package score
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"slices"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/task"
-	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/objective"
@@ -93,8 +91,5 @@ func AnswerTask(ctx context.Context, r *rundir.Run, s *evaluator.Slot, score str
 	if err != nil {
 		return err
 	}
-	if err := durable.Write(r.AnswersFile(score), durable.EncodeJSON(given[0])); err != nil {
-		return fmt.Errorf("evalworker: %w", err)
-	}
-	return r.UploadScore(filepath.Base(r.AnswersFile(score)))
+	return r.WriteAnswers(score, given[0])
 }

@@ -70,7 +70,7 @@ func (s *session) planResumedTraining(flags *pflag.FlagSet, out string) (trainin
 	}
 	_, changed, err := inputs.RenewedTraining(p.folder, p.job)
 	if len(changed) > 0 {
-		err = changedSince(changed[0], trainingKind, p.folder)
+		err = jobs.ChangedSince(changed[0], trainingKind.name, p.folder)
 	}
 	return p, err
 }

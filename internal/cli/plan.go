@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/inputs"
-	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows"
@@ -140,7 +138,7 @@ func renew[J any](s *session, kind jobKind, name string, job J, rf runFlags, key
 		case err != nil:
 			return job, err
 		case what != "" && folder == rf.out && rf.resume:
-			return job, changedSince(what, kind, folder)
+			return job, jobs.ChangedSince(what, kind.name, folder)
 		case what != "" && folder == rf.out:
 			return job, usagef("--out: %s has changed since the %s in %s was started; take another folder, or remove that %[2]s: paretopress jobs rm %[4]s", what, kind.name, folder, jobs.ShellWord(folder))
 		case what != "":
@@ -171,9 +169,4 @@ func checkFiles(folder string, job jobs.Run) error {
 		}
 	}
 	return nil
-}
-
-// changedSince returns the error of a job that cannot be resumed because an input has changed.
-func changedSince(input string, k jobKind, folder string) error {
-	return fault.Mark(fault.ErrChanged, fmt.Errorf("%s has changed since the %s in %s was started; bring it back, or take another folder", input, k.name, folder))
 }

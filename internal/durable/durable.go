@@ -174,6 +174,10 @@ func syncDir(dir string) error {
 	return d.Sync()
 }
 
+// StaleAfter is an age at which a temporary file in a job's folder must be left over from a crash.
+// No such file takes that long to write.
+const StaleAfter = 10 * time.Minute
+
 // Sweep removes the temporary files and folders that a crash left directly in dir, if they are
 // older than age. Newer ones may belong to a running process.
 func Sweep(dir string, age time.Duration) error {

@@ -362,6 +362,10 @@ func set[T comparable](p *T, v T) {
 // WritesText reports whether the model writes the text of the run itself.
 func (j Run) WritesText() bool { return j.Text == "" && j.Model != Builtin }
 
+// MinWindows is the least number of held-out windows that a model is measured on, if the text has
+// as many: a run that is short of time measures fewer models instead.
+const MinWindows = 8
+
 // OwnWindows is the maximum number of windows of a text that a model writes itself, if MaxWindows
 // is 0: half of them calibrate.
 const OwnWindows = 128
