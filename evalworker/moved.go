@@ -80,7 +80,9 @@ func (w *Workbench) Sort(ctx context.Context, in SortInput, report Reporter) (ex
 	return writer.Sort(ctx, w.host.Pool, in, report)
 }
 
-// SpaceOf returns the space that a job searches on a model; see [space.Of].
+// SpaceOf returns the space that a job searches on a model.
+//
+// Deprecated: use [space.Of].
 func SpaceOf(ck *model.Checkpoint, job jobs.Run) (*search.Space, error) {
 	s, _, err := space.Of(ck, job)
 	return s, err

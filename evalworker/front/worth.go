@@ -72,6 +72,8 @@ func (f Front) Worth(bytes int64, m *Measured, uniform string) string {
 
 // Example returns the point of the run's answer, see [Front.Best]. ok is false if there is none
 // that was measured on held-out text.
+//
+// Deprecated: use [Front.Best].
 func (f Front) Example() (p Point, ok bool) {
 	best, ok := f.Best()
 	at := slices.IndexFunc(f.Points, func(p Point) bool { return p.ID == strings.TrimSuffix(best.ID, HealedSuffix) })
