@@ -17,9 +17,10 @@
 //
 // To run a job:
 //
-//	result, err := evalworker.RunLocal(ctx, folder, 0, evalworker.Options{Slots: 2}, nil) // without Temporal
+//	options := evalworker.Options{Slots: 2}
+//	result, err := evalworker.RunLocal(ctx, folder, 0, options, nil) // without Temporal
 //
-//	w, err := evalworker.New(client, evalworker.Options{Slots: 2}) // with Temporal
+//	w, err := evalworker.New(client, options) // with Temporal
 //	err = w.Start()
 //	defer w.Stop()
 //

@@ -52,8 +52,8 @@ type Config struct {
 	// SortedMLPs is set if the channels of each MLP are in the order of their importance, so that a
 	// narrower MLP has the first ones.
 	SortedMLPs bool
-	// SortedHeads is the same for the KV heads of each attention, with the query heads that share
-	// them.
+	// SortedHeads is set if the KV heads of each attention, with the query heads that share them,
+	// are in the order of their importance.
 	SortedHeads bool
 
 	// Widths are the numbers of heads and the width of the MLP of each block; Heads, KVHeads and

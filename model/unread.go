@@ -17,7 +17,7 @@ var unread = []string{
 	".input_scale", ".input_zero_point", ".output_scale", ".output_zero_point",
 }
 
-// unreadGGUF is the same list for the names in GGUF files. Unlike llama.cpp's "rope_freqs", which
+// unreadGGUF is like [unread] for the names in GGUF files. Unlike llama.cpp's "rope_freqs", which
 // change the computation, the others only repeat the metadata.
 var unreadGGUF = []string{".attn_rot_embd.weight", ".attn_rot_embd"}
 

@@ -1,7 +1,8 @@
 // Package search finds the best compression level for each unit of a language model, for one size
 // of the model or for the whole front of sizes.
 //
-//	opt, err := search.New("guided", search.Job{Space: space, Table: table, Target: target, SeqLen: 512, Windows: 80})
+//	job := search.Job{Space: space, Table: table, Target: target, SeqLen: 512, Windows: 80}
+//	opt, err := search.New("guided", job)
 //	for trials := opt.Ask(500_000); trials != nil; trials = opt.Ask(500_000) {
 //		err = opt.Tell(score(trials))             // KL of each candidate on its windows
 //	}

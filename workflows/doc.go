@@ -1,7 +1,8 @@
 // Package workflows holds the Temporal workflows that compress a model and the payload types of
 // their activities.
 //
-//	run, err := workflows.Start(ctx, client, payload.RunInput{Folder: folder, ID: id, Budget: job.Budget})
+//	in := payload.RunInput{Folder: folder, ID: id, Budget: job.Budget}
+//	run, err := workflows.Start(ctx, client, in)
 //	err = run.Get(ctx, &result)
 //
 // [Compress] carries out a whole run, with [BuildBank] and [Search] as child workflows; [Finetune]

@@ -44,7 +44,7 @@ type pricing struct {
 // nearest to.
 const pricedBits = 4.5
 
-// coarseBits is the same for the coarse level that is scored besides.
+// coarseBits is the size, in bits a weight, that the coarse level of a module is nearest to.
 const coarseBits = 2.6
 
 // pricings returns how the levels of each module of a space are priced: all of them in three

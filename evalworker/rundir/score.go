@@ -13,7 +13,7 @@ import (
 // follow from the inputs that the digest covers, bit for bit, wherever they are computed. The
 // fields from Seconds on say how fast, where and when, and reports do not use them.
 type Score struct {
-	Digest  string `json:"digest"`           // see [Run.scoreDigest]; also the file's name
+	Digest  string `json:"digest"`           // see [Run.Identify]; also the file's name
 	Windows []int  `json:"windows"`          // numbers of the windows in their text
 	Tokens  []int  `json:"tokens,omitempty"` // scored positions of each window
 

@@ -3,7 +3,8 @@
 // The streams, arguments and environment of a command are injected, so that a test can run it as a
 // shell would:
 //
-//	code := cli.Run(ctx, cli.Options{Args: []string{"model", "info", "builtin"}, Stdout: &out, Stderr: &err, Getenv: os.Getenv})
+//	args := []string{"model", "info", "builtin"}
+//	code := cli.Run(ctx, cli.Options{Args: args, Stdout: &out, Stderr: &err, Getenv: os.Getenv})
 //
 // Results go to standard output, progress and messages to standard error; exit.go decides the exit
 // code. Beside parsing and printing, this package decides where a job lives and how it resumes
