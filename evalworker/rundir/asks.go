@@ -32,20 +32,6 @@ type LogEntry struct {
 	Ask
 }
 
-// Final is the content of final.json: the candidates to be measured on held-out text.
-type Final struct {
-	Step int `json:"step"` // last step that the front includes
-	Ask
-	Roles []Role `json:"roles"`
-}
-
-// Role says why a candidate is measured. A candidate can have several roles.
-type Role struct {
-	Trial int    `json:"trial"`
-	Role  string `json:"role"`
-	Of    string `json:"of,omitempty"` // id of the point that a candidate is to be compared with
-}
-
 // StepFile returns the path of a file of the log, relative to the run folder.
 func StepFile(n int) string { return fmt.Sprintf("%s/%06d.json", jobdir.Log, n) }
 
@@ -82,31 +68,18 @@ func (r *Run) ReadAsk(name string) (Ask, error) {
 	if !filepath.IsLocal(filepath.FromSlash(name)) {
 		return a, fault.Mark(fault.ErrCandidate, fmt.Errorf("evalworker: ask %q is not in the run folder", name))
 	}
-	err := durable.ReadJSON(filepath.Join(r.Folder, filepath.FromSlash(name)), &a)
-	r.Widen(a.Beside)
-	return a, err
-}
-
-// ReadFinal reads final.json, or the baselines that were left out of it.
-func (r *Run) ReadFinal(name string) (ask Final, err error) {
-	if err = durable.ReadJSON(filepath.Join(r.Folder, name), &ask); err != nil {
-		return ask, err
+	if err := durable.ReadJSON(filepath.Join(r.Folder, filepath.FromSlash(name)), &a); err != nil {
+		return a, err
 	}
-	r.Widen(ask.Beside)
-	for _, role := range ask.Roles {
-		if role.Trial < 0 || role.Trial >= len(ask.Trials) {
-			return ask, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s has a role for candidate %d of %d", name, role.Trial, len(ask.Trials)))
-		}
-	}
-	return ask, nil
+	return a, r.Widen(a.Beside)
 }
 
 // Widen lets candidates have levels that the run's space lacks: see [Ask.Beside]. They follow the
 // levels of a unit, so that those keep their numbers. An optimiser must not be used any more, since
 // its space is another one then.
-func (r *Run) Widen(beside map[string][]search.Choice) {
+func (r *Run) Widen(beside map[string][]search.Choice) error {
 	if len(beside) == 0 {
-		return
+		return nil
 	}
 	wide := *r.Space
 	wide.Units = slices.Clone(wide.Units)
@@ -118,5 +91,5 @@ func (r *Run) Widen(beside map[string][]search.Choice) {
 			}
 		}
 	}
-	r.Space, r.macs = &wide, nil
+	return r.setSpace(&wide)
 }

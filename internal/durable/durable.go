@@ -3,8 +3,8 @@
 // A file is written under a temporary name in its own folder, synced, and renamed; the folder is
 // synced as well, so that the name survives a power cut. A crash leaves at most a temporary file,
 // which [Sweep] removes. [Write] replaces an existing file; [Create] and [Publish] never do.
-// [Folder] does the same for a folder of files, and [Finish] does the last steps for a file that
-// takes long to write. [Lock] prevents several processes from writing the same file.
+// [Folder] writes a whole folder of files atomically, and [Finish] does the last steps for a file
+// that takes long to write. [Lock] prevents several processes from writing the same file.
 package durable
 
 import (
@@ -173,6 +173,10 @@ func syncDir(dir string) error {
 	defer d.Close()
 	return d.Sync()
 }
+
+// StaleAfter is an age at which a temporary file in a job's folder must be left over from a crash.
+// No such file takes that long to write.
+const StaleAfter = 10 * time.Minute
 
 // Sweep removes the temporary files and folders that a crash left directly in dir, if they are
 // older than age. Newer ones may belong to a running process.
