@@ -107,6 +107,10 @@ func (t *Teacher) Bytes() int64 {
 	return n
 }
 
+// Top returns the most probable token at each position of a window but the last, or nil if the
+// teacher does not have the window. It must not be changed.
+func (t *Teacher) Top(window []int32) []int32 { return t.windows[windowDigest(window)].top }
+
 // Only returns the part of a dense model's teacher for one of its windows, or nil if it does not have
 // the window. It is of use to Join only, and may outlive the checkpoint.
 func (t *Teacher) Only(window []int32) *Teacher {

@@ -26,3 +26,14 @@ func Closeness(kl float64) string {
 	}
 	return "far from the original"
 }
+
+// Ranks reports whether two mean KL divergences on the same text say which model is better. They do
+// not if both are below [AsGood], or if they differ by no more than a standard error or 5 %.
+func Ranks(a, b Mean) bool {
+	low, high := min(a.Value, b.Value), max(a.Value, b.Value)
+	return high >= AsGood && high-low > max(a.Error, b.Error, 0.05*low)
+}
+
+// SameSize reports whether two sizes in bytes count as the same: a search rarely hits the bytes of
+// another file exactly.
+func SameSize(a, b int64) bool { return 200*max(a-b, b-a) <= b }

@@ -21,6 +21,9 @@ import (
 // grey is the colour of baselines.
 var grey = color.RGBA{130, 138, 146, 255}
 
+// otherInk is the colour of files that are not a run's.
+var otherInk = color.RGBA{123, 50, 148, 255}
+
 // WriteFront writes a plot of size against KL divergence, with standard errors, of what runs found
 // and of their baselines, in a format: svg, png or pdf.
 func WriteFront(w io.Writer, format string, runs []Run) error {
@@ -83,6 +86,13 @@ func WriteFront(w io.Writer, format string, runs []Run) error {
 			presets.Labels = append(presets.Labels, m.Presets[0])
 		}
 	}
+	others := len(presets.Labels) // index of the first
+	for _, m := range runs[0].Models {
+		if m.Name != "" && m.KL.Value > 0 {
+			presets.XYs = append(presets.XYs, plotter.XY{X: float64(m.Bytes) / bytes, Y: m.KL.Value})
+			presets.Labels = append(presets.Labels, m.Name)
+		}
+	}
 	labels, err := plotter.NewLabels(presets)
 	if err != nil {
 		return fmt.Errorf("report: %w", err)
@@ -90,6 +100,9 @@ func WriteFront(w io.Writer, format string, runs []Run) error {
 	for i := range labels.TextStyle {
 		style := &labels.TextStyle[i]
 		style.Font.Variant, style.Font.Size, style.Color = "Sans", font.Points(8), grey
+		if i >= others {
+			style.Color = otherInk
+		}
 	}
 	labels.Offset = vg.Point{X: vg.Points(5), Y: vg.Points(2)}
 	p.Add(labels)
@@ -104,7 +117,10 @@ func WriteFront(w io.Writer, format string, runs []Run) error {
 			err = add(run, "presets of llama.cpp", grey, draw.BoxGlyph{}, false, func(m Model) bool { return len(m.Presets) > 0 && !uniform(m) })
 		}
 		if err == nil {
-			err = add(run, "other baselines", grey, draw.CrossGlyph{}, false, func(m Model) bool { return m.Kinds != nil && len(m.Presets) == 0 && !uniform(m) })
+			err = add(run, "other baselines", grey, draw.CrossGlyph{}, false, func(m Model) bool { return m.Kinds != nil && len(m.Presets) == 0 && !uniform(m) && m.Name == "" })
+		}
+		if err == nil {
+			err = add(run, "other files", otherInk, draw.BoxGlyph{}, false, func(m Model) bool { return m.Name != "" })
 		}
 		if err == nil {
 			err = add(run, name, ink, draw.CircleGlyph{}, true, func(m Model) bool { return m.Kinds == nil && m.Parent == "" })

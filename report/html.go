@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"html/template"
 	"io"
+
+	"github.com/paretopress/paretopress/objective"
 )
 
 // page holds the template of the HTML report with its style and script, and the libraries that draw
@@ -27,10 +29,11 @@ func WriteHTML(w io.Writer, runs []Run) error {
 	if err == nil {
 		err = t.Execute(w, struct {
 			Runs    []Run
+			AsGood  float64
 			Licence string
 			Style   template.CSS
 			Scripts []template.JS
-		}{runs, read("LICENSE"), template.CSS(read("report.css")), []template.JS{template.JS(read("d3.min.js")), template.JS(read("plot.min.js")), template.JS(read("report.js"))}})
+		}{runs, objective.AsGood, read("LICENSE"), template.CSS(read("report.css")), []template.JS{template.JS(read("d3.min.js")), template.JS(read("plot.min.js")), template.JS(read("report.js"))}})
 	}
 	if err != nil {
 		return fmt.Errorf("report: %w", err)

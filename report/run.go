@@ -25,8 +25,17 @@ type Run struct {
 
 // File is a file or folder that a run writes, with the model in it.
 type File struct {
-	Path string `json:"path"` // below the run folder
-	ID   string `json:"id"`   // of the model
+	Path  string `json:"path"`            // below the run folder
+	ID    string `json:"id"`              // of the model
+	Check *Check `json:"check,omitempty"` // nil: its answers were not checked
+}
+
+// Check says how a file answers beside the original.
+type Check struct {
+	Passed  bool        `json:"passed"`
+	Verdict string      `json:"verdict"` // follows the file's name in a sentence
+	Runtime string      `json:"runtime"` // that computed the answers
+	Lines   [][2]string `json:"lines"`   // the details, each a label and a sentence
 }
 
 // Start is a command that runs a model, and what it is for.
@@ -55,6 +64,7 @@ type Level struct {
 // Model is a compressed model with its mean scores, in nats per token.
 type Model struct {
 	ID       string   `json:"id"`
+	Name     string   `json:"name,omitempty"`     // of a file that is not the run's, see [Run.AddOther]
 	Kinds    []string `json:"kinds,omitempty"`    // of a baseline; nil for others
 	Presets  []string `json:"presets,omitempty"`  // of llama.cpp with the same types; they are among Kinds too
 	Parent   string   `json:"parent,omitempty"`   // id of the point that was healed, for a healed one
@@ -64,7 +74,10 @@ type Model struct {
 	Searched bool     `json:"searched,omitempty"` // scored on the text of the search, not on held-out text
 	Uniform  string   `json:"uniform,omitempty"`  // id of the uniform baseline of the same size
 	Worth    string   `json:"worth,omitempty"`    // compares the model with baselines, in sentences
-	// Levels has the index of each unit's level, or -1 for a unit in a sub-block that was dropped.
+	// Closeness is the KL divergence in words, see [objective.Closeness].
+	Closeness string `json:"closeness,omitempty"`
+	// Levels has the index of each unit's level, or -1 for a unit in a sub-block that was dropped. It is
+	// nil for a model that was measured as a file.
 	Levels []int `json:"levels"`
 
 	objective.Scores[objective.Mean]

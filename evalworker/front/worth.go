@@ -2,14 +2,11 @@ package front
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
-)
 
-// isSameSize reports whether two sizes count as the same: a search rarely hits the bytes of a
-// preset exactly.
-func isSameSize(a, b int64) bool { return math.Abs(float64(a-b)) <= 0.005*float64(b) }
+	"github.com/paretopress/paretopress/objective"
+)
 
 // Against returns the smallest point that is at least as near to the original as a baseline and not
 // larger, and by what it is better: "12 % smaller" or, if it has the same size, "3.1x closer" by
@@ -19,7 +16,7 @@ func (f Front) Against(b Baseline) (p Point, by string, ok bool) {
 		return p, "", false
 	}
 	at := slices.IndexFunc(f.Points, func(p Point) bool {
-		return p.HeldOut != nil && (p.Bytes <= b.Bytes || isSameSize(p.Bytes, b.Bytes)) && p.HeldOut.KL.Value <= b.HeldOut.KL.Value
+		return p.HeldOut != nil && (p.Bytes <= b.Bytes || objective.SameSize(p.Bytes, b.Bytes)) && p.HeldOut.KL.Value <= b.HeldOut.KL.Value
 	})
 	if at < 0 {
 		return p, "", false
@@ -27,9 +24,11 @@ func (f Front) Against(b Baseline) (p Point, by string, ok bool) {
 	p = f.Points[at]
 	times := b.HeldOut.KL.Value / p.HeldOut.KL.Value
 	switch {
-	case !isSameSize(p.Bytes, b.Bytes):
+	case !objective.SameSize(p.Bytes, b.Bytes):
 		by = fmt.Sprintf("%.0f %% smaller", 100*(1-float64(p.Bytes)/float64(b.Bytes)))
-	case times >= 1.05: // infinite for a point without any loss
+	case b.HeldOut.KL.Value < objective.AsGood:
+		by = "as good"
+	case objective.Ranks(p.HeldOut.KL, b.HeldOut.KL): // infinite for a point without any loss
 		by = fmt.Sprintf("%.2gx closer", times)
 	default:
 		by = "equal"
@@ -51,21 +50,28 @@ func (f Front) Worth(bytes int64, m *Measured, uniform string) string {
 		if b.HeldOut == nil {
 			continue
 		}
-		times, same := b.HeldOut.KL.Value/m.KL.Value, isSameSize(b.Bytes, bytes)
-		if len(b.Presets()) > 0 && (b.Bytes > bytes && times >= 1 && !same || same && times >= 1.05) && (larger == nil || b.Bytes > larger.Bytes) {
+		times, same := b.HeldOut.KL.Value/m.KL.Value, objective.SameSize(b.Bytes, bytes)
+		farther := times > 1 && objective.Ranks(b.HeldOut.KL, m.KL)
+		if len(b.Presets()) > 0 && (b.Bytes > bytes && times >= 1 && !same || same && farther) && (larger == nil || b.Bytes > larger.Bytes) {
 			larger = &f.Baselines[i]
 		}
-		if b.ID == uniform && times >= 1.05 {
+		if b.ID == uniform && farther {
 			all = append(all, fmt.Sprintf("Uniform levels of the same size are %.2g times as far from the original.", times))
 		}
 	}
 	if larger != nil {
 		than := fmt.Sprintf("It is closer to the original than the types of llama.cpp's preset %s, which take %.0f %% more space.",
 			larger.Presets()[0], max(1, 100*(float64(larger.Bytes)/float64(bytes)-1)))
-		if isSameSize(larger.Bytes, bytes) {
+		if !objective.Ranks(larger.HeldOut.KL, m.KL) {
+			than = strings.Replace(than, "closer to the original than", "as good as", 1)
+		}
+		if objective.SameSize(larger.Bytes, bytes) {
 			than = fmt.Sprintf("The types of llama.cpp's preset %s, of the same size, are %.2g times as far from the original.", larger.Presets()[0], larger.HeldOut.KL.Value/m.KL.Value)
 		}
 		all = append([]string{than}, all...)
+	}
+	if m.KL.Value < objective.AsGood {
+		all = append(all, "Among models that are as good as the original here, size and speed decide.")
 	}
 	return strings.Join(all, " ")
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/report"
 	"github.com/paretopress/paretopress/search"
 )
@@ -46,11 +47,16 @@ func writeHTML(r *rundir.Run, front front.Front) error {
 	if err != nil {
 		return err
 	}
+	return writePage(r.Folder, p)
+}
+
+// writePage writes the HTML report into a run folder.
+func writePage(folder string, p report.Run) error {
 	var b bytes.Buffer
 	if err := report.WriteHTML(&b, []report.Run{p}); err != nil {
 		return err
 	}
-	return durable.Write(ReportPath(r.Folder), b.Bytes())
+	return durable.Write(ReportPath(folder), b.Bytes())
 }
 
 // page returns what reports show of the run. The config files of the front must exist.
@@ -68,8 +74,13 @@ func page(r *rundir.Run, front front.Front) (report.Run, error) {
 	if best, ok := front.Best(); ok {
 		out.Best = best.ID
 	}
+	checks, _ := ReadChecks(r.Folder) // a damaged check must not cost the run its report
 	for _, f := range front.Files {
-		out.Files = append(out.Files, report.File{Path: f.Path, ID: f.ID})
+		file := report.File{Path: f.Path, ID: f.ID}
+		if c, ok := checks[f.ID]; ok {
+			file.Check = &c
+		}
+		out.Files = append(out.Files, file)
 	}
 	if out.Command, err = r.Job.CommandLine(); err != nil {
 		return out, err
@@ -133,7 +144,7 @@ func resultModels(r *rundir.Run, result front.Front) ([]report.Model, error) {
 		}
 		var err error
 		m.ID, m.Bytes, m.Bits, m.Scores, m.PerToken = c.ID, c.Bytes, c.Bits, scores.Scores, scores.PerToken
-		m.Answer = m.Kinds == nil && result.Chosen(c.ID)
+		m.Answer, m.Closeness = m.Kinds == nil && result.Chosen(c.ID), objective.Closeness(scores.KL.Value)
 		if m.Kinds == nil && !m.Searched {
 			m.Worth = result.Worth(c.Bytes, scores, m.Uniform)
 		}

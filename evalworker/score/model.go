@@ -58,6 +58,7 @@ type Result struct {
 	Seconds  float64             // time of its evaluation on the text, without loading and without the evaluation of the dense model
 	Task     *front.TaskScore    // nil without a task
 	Dense    *front.TaskScore    // of the dense model; nil without a task or if that is the model
+	Flips    *task.Flips         // with Dense
 	Bytes    int64               // stored bytes of the whole model, including a delta
 	Bits     float64             // stored bits of the linear modules per weight
 
@@ -158,7 +159,8 @@ func Model(ctx context.Context, h *host.Host, in Input, report payload.Reporter)
 		}
 		out.Task = Grade(questions, given[1], given[0])
 		if in.Config != "" || delta != nil {
-			out.Dense = Grade(questions, given[0], given[0])
+			flips := questions.Flips(given[0], given[1])
+			out.Dense, out.Flips = Grade(questions, given[0], given[0]), &flips
 		}
 	}
 	return out, nil

@@ -2,15 +2,33 @@ package task
 
 import (
 	"crypto/sha256"
+	_ "embed" // of the questions
 	"encoding/hex"
 	"os"
 
 	"github.com/paretopress/paretopress/internal/fault"
 )
 
-// Read reads a file of questions.
+// Builtin is the name of the questions that come with the program, unless a file has that name.
+const Builtin = "builtin"
+
+// builtin has 120 questions of school knowledge and common sense, easy enough for small models. A
+// language model wrote and labelled them for this project.
+//
+//go:embed questions.jsonl
+var builtin []byte
+
+// IsBuiltin reports whether a name stands for the questions that come with the program.
+func IsBuiltin(name string) bool {
+	_, err := os.Stat(name)
+	return name == Builtin && err != nil
+}
+
+// Read reads a file of questions, or the [Builtin] ones.
 func Read(name string) (questions Task, data []byte, err error) {
-	if data, err = os.ReadFile(name); err != nil {
+	if IsBuiltin(name) {
+		data = builtin
+	} else if data, err = os.ReadFile(name); err != nil {
 		return nil, nil, fault.Job("--task: %w", err)
 	}
 	questions, err = Parse(name, data)

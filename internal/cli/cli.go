@@ -39,6 +39,8 @@ type session struct {
 	Options
 	terminal   bool // stderr is a terminal that may be drawn on
 	json       bool
+	verbose    bool   // a run ends with all its tables
+	noCheck    bool   // a run does not check the answers of its files
 	data       string // the data folder: server database, banks, runs
 	address    string
 	namespace  string
@@ -165,7 +167,7 @@ Exit codes:
 ` + exitHelp("  ") + `{{end}}`)
 	root.SetFlagErrorFunc(flagError)
 	root.AddCommand(s.runCommand(), s.serverCommand(), s.workerCommand(), s.jobsCommand(), s.frontCommand(), s.reportCommand(),
-		s.evalCommand(), s.exportCommand(), s.finetuneCommand(), s.nasCommand(), s.bankCommand(), s.modelCommand(), s.benchCommand(), s.manCommand(), s.llamaCommand(), s.codecCommand())
+		s.evalCommand(), s.checkCommand(), s.exportCommand(), s.finetuneCommand(), s.nasCommand(), s.bankCommand(), s.modelCommand(), s.benchCommand(), s.manCommand(), s.llamaCommand(), s.codecCommand())
 	fitHelp(root, widthOf(s.Stdout))
 	return root
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"os"
 
+	questions "github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
 
@@ -23,7 +24,7 @@ func (c configuration) check() error {
 		return usagef("--bank needs --config")
 	}
 	for _, file := range []struct{ flag, path string }{{"--text", c.text}, {"--task", c.task}, {"--config", c.config}} {
-		if file.path == "" {
+		if file.path == "" || file.flag == "--task" && questions.IsBuiltin(file.path) {
 			continue
 		}
 		if file.flag == "--text" {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/score"
+	questions "github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/objective"
@@ -58,7 +59,7 @@ WinoGrande or MMLU.`,
 	f.StringVar(&in.Model, "model", jobs.Builtin, modelUsage)
 	f.StringVar(&in.Teacher, "teacher", "", "model whose predictions the KL divergence is measured from, such as the original of a tuned or smaller one (default: the model itself)")
 	f.StringVar(&in.Text, "text", "", "text as run takes it, or instructions in JSON or a table (default: that of the builtin model, unless there is a task)")
-	f.StringVar(&in.Task, "task", "", "file of multiple-choice questions")
+	f.StringVar(&in.Task, "task", "", "file of multiple-choice questions, or "+questions.Builtin+" for 120 easy ones")
 	f.StringVar(&in.Config, "config", "", "file of levels")
 	f.StringVar(&in.Bank, "bank", "", "folder of the bank for levels that need calibration")
 	f.StringVar(&in.Delta, "delta", "", "delta of a fine-tuning to merge into these levels")
@@ -80,6 +81,7 @@ type evalReport struct {
 
 	Task          *front.TaskScore `json:"task,omitempty"`
 	DenseTask     *front.TaskScore `json:"dense_task,omitempty"` // of the dense model, with --config or --delta
+	Flips         *questions.Flips `json:"flips,omitempty"`      // beside the dense model
 	Bytes         int64            `json:"bytes"`
 	BitsPerWeight float64          `json:"bits_per_weight,omitempty"` // of the linear modules; only with levels or a delta
 	PeakRSSBytes  int64            `json:"peak_rss_bytes"`
@@ -142,7 +144,7 @@ func (s *session) eval(ctx context.Context, in score.Input, shorten bool) error 
 	if res.Note != "" {
 		s.say("warning %s", res.Note)
 	}
-	r := evalReport{Task: res.Task, DenseTask: res.Dense, Bytes: res.Bytes, BitsPerWeight: res.Bits, PeakRSSBytes: peakRSS(), Kernel: cmp.Or(res.Evaluator, kernel.Active())}
+	r := evalReport{Task: res.Task, DenseTask: res.Dense, Flips: res.Flips, Bytes: res.Bytes, BitsPerWeight: res.Bits, PeakRSSBytes: peakRSS(), Kernel: cmp.Or(res.Evaluator, kernel.Active())}
 	if in.Config == "" && in.Delta == "" { // not what it would take in 16 bits
 		r.Bytes, r.BitsPerWeight = res.FileBytes, 0
 	}
@@ -177,7 +179,7 @@ func (s *session) printEval(r evalReport, teacher string) error {
 	if r.textReport != nil {
 		s.printf("tokens  %d\nnll     %s nats per token (perplexity %.3f)\n", r.Tokens, withError(r.NLL, r.NLLErr), r.PPL)
 		if r.KL != nil {
-			s.printf("kl      %s nats per token from %s\n", withError(*r.KL, *r.KLErr), teacher)
+			s.printf("kl      %s nats per token from %s: %s\n", withError(*r.KL, *r.KLErr), teacher, objective.Closeness(*r.KL))
 			if r.PerToken != nil {
 				s.printf("        %s\n", perToken(*r.PerToken))
 			}
@@ -187,6 +189,7 @@ func (s *session) printEval(r evalReport, teacher string) error {
 		fmt.Fprintf(s.Stdout, "task    accuracy %s on %d questions, %.3f by chance\n", t.Accuracy.Text(3), t.Questions, t.Chance)
 		if r.DenseTask != nil {
 			s.printf("        original model %s; %s of the answers are the same\n", r.DenseTask.Accuracy.Text(3), t.Agreement.Text(3))
+			s.printf("        %v\n", r.Flips)
 		}
 	}
 	bits := "as it is stored"

@@ -319,7 +319,7 @@ func (s *session) printExample(f front.Front) {
 		if m.Removed != "" {
 			without = ", without " + m.Removed
 		}
-		s.printf("\n%s: %s, %.0f %% of the original in 16 bits%s. %s\n", m.ID, megabytes(m.Bytes), 100*float64(m.Bytes)/float64(f.DenseBytes), without, f.Worth(m.Bytes, m.HeldOut, m.Uniform))
+		s.printf("\n%s: %s, %.0f %% of the original in 16 bits%s: %s. %s\n", m.ID, megabytes(m.Bytes), 100*float64(m.Bytes)/float64(f.DenseBytes), without, objective.Closeness(m.HeldOut.KL.Value), f.Worth(m.Bytes, m.HeldOut, m.Uniform))
 		if m.HeldOut.PerToken != nil {
 			s.printf("KL by token: %s\n", perToken(*m.HeldOut.PerToken))
 		}
@@ -484,6 +484,11 @@ func (s *session) printResult(p plan, b *backend, took time.Duration) error {
 			r.Files = append(r.Files, f.Path)
 		}
 		return s.printJSON(r.single(p.job))
+	}
+	if len(front.Files) > 0 && !s.verbose {
+		s.printEnd(p, front)
+		s.printf("report  %s  # or here: paretopress front %s%s\n", results.ReportPath(p.folder), p.id, s.dataFlag())
+		return nil
 	}
 	s.printFront(front)
 	fmt.Fprintf(s.Stdout, "\nrun     %s: %d candidates, %s tokens", p.id, front.Candidates, count(front.Tokens))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	questions "github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
@@ -269,7 +270,7 @@ func absolutePaths(paths ...pathFlag) (err error) {
 			parts = jobs.Texts(*p.path)
 		}
 		for i, part := range parts {
-			if jobs.IsGeneralText(part) {
+			if jobs.IsGeneralText(part) || p.flag == "--task" && questions.IsBuiltin(part) {
 				continue
 			}
 			if parts[i], err = filepath.Abs(part); err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -45,13 +46,17 @@ func (s *session) reportCommand() *cobra.Command {
 	var to reportFiles
 	var quick bool
 	cmd := &cobra.Command{
-		Use:   "report RUN…",
+		Use:   "report RUN… [FILE.gguf…]",
 		Short: "Write the results of runs as a page with plots, a picture or a table",
 		Long: `Report writes a page that needs no network: size against quality of what runs have found and of their baselines,
 the levels of every part, what these cost, the search, and the commands that repeat and export. Every run
 writes one for itself when it ends. Report first measures the baselines for which a run had no time, and front
-then shows them too. --svg and --png write the first plot alone, and --csv a table of all evaluations.`,
+then shows them too. --svg and --png write the first plot alone, and --csv a table of all evaluations.
+
+Other GGUF files of the same model, here or on the hub (hf:owner/name/file.gguf), are measured as the first
+run measures its own, and drawn with their names.`,
 		Example: `  paretopress report my-run
+  paretopress report my-run theirs-Q4_K_M.gguf hf:owner/name-GGUF/name-IQ4_XS.gguf
   paretopress report run-a run-b --out compared.html
   paretopress report my-run --svg front.svg --csv evaluations.csv`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -69,15 +74,21 @@ then shows them too. --svg and --png write the first plot alone, and --csv a tab
 	f.StringVar(&to.svg, "svg", "", "SVG file to write: size against KL")
 	f.StringVar(&to.csv, "csv", "", "CSV file to write: all evaluations")
 	f.BoolVar(&quick, "quick", false, "measure no further baselines")
+	s.llamaFlag(f)
 	s.cache.flag(f)
 	return cmd
 }
 
 func (s *session) report(ctx context.Context, names []string, to reportFiles, quick bool) error {
+	refs := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isModelFile(name) })
+	if names = slices.DeleteFunc(names, isModelFile); len(names) == 0 {
+		return usagef("report draws files beside a run: name one, or compare them by paretopress check FILE… --teacher ORIGINAL")
+	}
 	if to == (reportFiles{}) && len(names) > 1 {
 		return usagef("--out: several runs need the name of a file")
 	}
 	var runs []report.Run
+	var others []report.Model
 	for _, name := range names {
 		folder, err := s.findRun(name)
 		if err != nil {
@@ -91,6 +102,11 @@ func (s *session) report(ctx context.Context, names []string, to reportFiles, qu
 		run, err := results.ReadPage(folder)
 		if err != nil {
 			return err
+		}
+		if len(runs) == 0 && len(refs) > 0 {
+			if others, err = s.addOthers(ctx, folder, &run, refs); err != nil {
+				return err
+			}
 		}
 		runs = append(runs, run)
 		if to == (reportFiles{}) {
@@ -120,7 +136,13 @@ func (s *session) report(ctx context.Context, names []string, to reportFiles, qu
 		files = append(files, f.name)
 	}
 	if s.json {
-		return s.printJSON(map[string][]string{"files": files})
+		return s.printJSON(struct {
+			Files  []string       `json:"files"`
+			Others []report.Model `json:"others,omitempty"`
+		}{files, others})
+	}
+	if len(others) > 0 {
+		s.printOthers(runs[0], others)
 	}
 	for _, name := range files {
 		fmt.Fprintln(s.Stdout, name)

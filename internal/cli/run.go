@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,6 +75,8 @@ the command starts its own.`,
 	f.BoolVar(&rf.quick, "quick", false, "stop at the first file, before any candidate is evaluated; --resume continues from there")
 	f.BoolVar(&rf.force, "force", false, "compress a model even if it fits into --size or --memory as it is")
 	f.BoolVar(&rf.dry, "dry-run", false, "print the job, how long it will take and the disk space it needs, and stop; weights on the hub are not downloaded")
+	f.BoolVar(&s.noCheck, "no-check", false, "do not check at the end whether the files answer as the original does; --quick and --json do not either")
+	f.BoolVarP(&s.verbose, "verbose", "v", false, "end with the tables of all measured models, as front prints them, in place of three lines")
 	s.cache.flag(f)
 	s.llamaFlag(f)
 	s.storeFlag(f)
@@ -223,23 +226,15 @@ func (s *session) quickResult(p plan) bool {
 	if s.json {
 		return s.printJSON(r.single(p.job)) == nil
 	}
-	for _, f := range front.Files {
-		text := f.ID
-		if m, err := front.Lookup(f.ID); err == nil {
-			text += ", " + megabytes(m.Bytes)
-		}
-		s.printf("file    %s  %s\n", f.Path, text)
+	s.printEnd(p, front)
+	if largest(front, p.job) {
+		s.printf("note    every matrix has the largest type of --types: a search would find nothing better\n")
+	} else {
+		s.printf("more    paretopress run --resume --out %s%s  # measures it, and looks for a better one\n", jobs.ShellWord(p.folder), s.dataFlag())
 	}
-	s.printShares(front)
-	full := largest(front, p.job)
-	if full {
-		s.printf("\nevery matrix has the largest type of --types: a search would find nothing better\n")
+	if s.verbose {
+		s.printShares(front)
 	}
-	s.printf("\nnext\n  paretopress eval %s%s  # measures how close it is\n", p.id, s.dataFlag())
-	if !full {
-		s.printf("  paretopress run --resume --out %s%s  # goes on to a better one\n", jobs.ShellWord(p.folder), s.dataFlag())
-	}
-	s.printStart(front)
 	return true
 }
 
@@ -315,5 +310,8 @@ func (s *session) finishRun(ctx context.Context, p plan, b *backend, took time.D
 			return err
 		}
 	}
-	return s.printResult(p, b, took)
+	if b != nil && !s.json && !s.noCheck {
+		s.checkAfter(ctx, p, result)
+	}
+	return cmp.Or(s.printResult(p, b, took), ctx.Err())
 }

@@ -57,6 +57,7 @@ const (
 	Configs     = "configs"           // derived: the levels of each model of the front
 	Front       = "front.json"        // derived: the result
 	Report      = "report.html"       // derived: the result as a page
+	Checks      = "checks.json"       // how the exported files answer, by the ids of their models
 	Files       = "files.json"        // the model that each exported file was written from
 )
 
@@ -118,6 +119,7 @@ var table = []entry{
 	{name: Evaluations, in: Run, traits: Replaced},
 	{name: Configs, in: Run, traits: Replaced, files: byDigest},
 	{name: Files, in: Run, traits: Replaced},
+	{name: Checks, in: Run, traits: Replaced},
 	{name: Heal + "/*", in: Run, job: Training},
 	{name: Heal, in: Run, traits: Replaced, files: byDigest},
 	{name: Final, in: Run, traits: Replaced},

@@ -68,9 +68,11 @@ var c struct {
 	LastLogits   func(c handle, i int32) unsafe.Pointer                             `c:"llama_get_logits_ith"`
 	Memory       func(handle) handle                                                `c:"llama_get_memory"`
 	ClearMemory  func(memory handle, data bool)                                     `c:"llama_memory_clear"`
+	RemoveText   func(memory handle, text, from, to int32) bool                     `c:"llama_memory_seq_rm"`
 	SetThreads   func(c handle, generation, batch int32)                            `c:"llama_set_n_threads"`
 	Vocab        func(model handle) handle                                          `c:"llama_model_get_vocab"`
 	Words        func(vocab handle) int32                                           `c:"llama_vocab_n_tokens"`
+	IsEnd        func(vocab handle, token int32) bool                               `c:"llama_vocab_is_eog"`
 	LlamaLog     func(callback, user uintptr)                                       `c:"llama_log_set"`
 	Log          func(callback, user uintptr)                                       `c:"ggml_log_set"`
 	LoadBackends func(dir string)                                                   `c:"ggml_backend_load_all_from_path"`

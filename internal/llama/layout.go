@@ -135,6 +135,13 @@ func (p *ctxParams) set(n, rows int, exact bool, callback uintptr) {
 	}
 }
 
+// share gives each of several texts the room that [ctxParams.set] has made for one.
+func (p *ctxParams) share(texts int) {
+	const step = 256 // to which llama.cpp rounds the room of a text
+	w := ints(p)
+	w[0], w[3] = (w[0]+step-1)/step*step*int32(texts), int32(texts)
+}
+
 // field reads a field of a struct of ggml.
 func field[T any](t tensor, offset uintptr) T {
 	return *(*T)(unsafe.Add(*(*unsafe.Pointer)(unsafe.Pointer(&t)), offset))

@@ -16,6 +16,8 @@ const (
 	MethodSums    = "Llama.Sums"
 	MethodExperts = "Llama.Experts"
 	MethodPredict = "Llama.Predict"
+	MethodAnswer  = "Llama.Answer"
+	MethodEnds    = "Llama.Ends"
 	MethodMemory  = "Llama.Memory"
 	MethodCache   = "Llama.Cache"
 )
@@ -79,19 +81,23 @@ type WriteArgs struct {
 type TeachArgs struct {
 	Key    string // by which Score finds them
 	Window []int32
+	Skip   int // predictions at the start of the window that are left out
 }
 
 // ScoreArgs score the weights as they are.
 type ScoreArgs struct {
 	Key    string // of the teacher; "": none
 	Window []int32
+	Skip   int // as for the teacher
+	Batch  int // tokens that are computed together, a divisor of [RowsAtOnce]; 0: RowsAtOnce
 }
 
-// Scored has a number for each token of a window but the first, in nats.
+// Scored has a number for each token of a window but the first and the skipped ones, in nats.
 type Scored struct {
 	Untaught bool // the teacher is not, or no longer, in memory: there are no scores
 	NLL, KL  []float64
-	SameTop  int // positions at which the teacher has the same most probable token
+	Top      []int32 // the most probable token in the place of each
+	SameTop  int     // positions at which the teacher has the same most probable token
 }
 
 // WatchArgs sum over what matrices are multiplied by.
@@ -137,6 +143,22 @@ type Floats struct{ Data []byte }
 type PredictArgs struct {
 	Tokens []int32 // to add to the text
 	Room   int     // begin a new text, of up to so many tokens; 0: go on
+}
+
+// AnswerArgs add tokens to several texts at once, as a server does for its clients. The reply is the
+// most probable next token of each.
+type AnswerArgs struct {
+	// Slots and Room, unless they are 0, forget all texts and make room for so many, of so many tokens
+	// each. The first call needs them, and the first after another method has computed something.
+	Slots, Room int
+	Texts       []Addition
+}
+
+// Addition adds tokens to the text in a slot.
+type Addition struct {
+	Slot   int
+	At     int // number of tokens that the text has; 0 begins another text
+	Tokens []int32
 }
 
 // Values returns a copy of the numbers.

@@ -5,6 +5,7 @@ package llama
 import (
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"slices"
 	"unsafe"
@@ -92,18 +93,29 @@ func (m *loaded) fit(n int) error {
 	if n <= m.size {
 		return nil
 	}
+	if err := m.newContext(1, n); err != nil {
+		return err
+	}
+	m.size = n
+	return nil
+}
+
+// newContext replaces the context by one for several texts of n tokens each.
+func (m *loaded) newContext(texts, n int) error {
 	if m.context != 0 {
 		c.FreeContext(m.context)
 		m.context, m.size = 0, 0
 	}
 	p := c.CtxParams()
 	p.set(n, min(n, RowsAtOnce), m.exact, callback(m))
+	if texts > 1 {
+		p.share(texts)
+	}
 	p.store(m.cache)
 	if m.context = c.NewContext(m.model, p); m.context == 0 {
 		return fmt.Errorf("llama.cpp has no room for windows of %d tokens%s", n, said())
 	}
 	c.SetThreads(m.context, int32(m.threads), int32(m.threads))
-	m.size = n
 	return nil
 }
 
@@ -132,28 +144,52 @@ func callback(m *loaded) uintptr {
 
 // run computes a window from an empty memory.
 func (m *loaded) run(window []int32, watch watcher) error {
-	if err := m.fit(len(window)); err != nil {
+	if err := m.begin(len(window)); err != nil {
+		return err
+	}
+	return m.extend(window, true, watch)
+}
+
+// begin empties the memory, with room for n tokens.
+func (m *loaded) begin(n int) error {
+	if err := m.fit(n); err != nil {
 		return err
 	}
 	c.ClearMemory(c.Memory(m.context), true)
 	m.length = 0
-	return m.extend(window, true, watch)
+	return nil
 }
 
 // extend adds tokens to the memory. Logits exist for all of them or for the last.
 func (m *loaded) extend(tokens []int32, all bool, watch watcher) error {
-	n := len(tokens)
-	pos, count, seq, out := make([]int32, n), make([]int32, n), make([]uintptr, n+1), make([]int8, n)
-	zero := new(int32)
+	if err := m.decode([]Addition{{At: m.length, Tokens: tokens}}, all, watch); err != nil {
+		return err
+	}
+	m.length += len(tokens)
+	return nil
+}
+
+// decode adds tokens to some texts in one batch. Logits exist for all tokens or for the last of each
+// text.
+func (m *loaded) decode(texts []Addition, all bool, watch watcher) error {
 	var pin runtime.Pinner // llama.cpp keeps pointers to these while the watcher runs
 	defer pin.Unpin()
-	pin.Pin(zero)
-	for i := range n {
-		pos[i], count[i], seq[i] = int32(m.length+i), 1, uintptr(unsafe.Pointer(zero))
-		if all || i == n-1 {
-			out[i] = 1
+	var tokens, pos, count []int32
+	var seq []uintptr
+	var out []int8
+	for _, text := range texts {
+		slot := address(&pin, []int32{int32(text.Slot)})
+		for i, token := range text.Tokens {
+			wanted := int8(0)
+			if all || i == len(text.Tokens)-1 {
+				wanted = 1
+			}
+			tokens, pos, count = append(tokens, token), append(pos, int32(text.At+i)), append(count, 1)
+			seq, out = append(seq, slot), append(out, wanted)
 		}
 	}
+	n := len(tokens)
+	seq = append(seq, 0) // ends the list
 	b := batch{n: int64(n), token: address(&pin, tokens), pos: address(&pin, pos), nSeq: address(&pin, count), seq: address(&pin, seq), out: address(&pin, out)}
 	m.watch, m.err = m.correct(watch), nil
 	defer func() { m.watch = nil }()
@@ -164,7 +200,6 @@ func (m *loaded) extend(tokens []int32, all bool, watch watcher) error {
 	if status != 0 {
 		return fmt.Errorf("llama.cpp cannot compute a window of %d tokens%s", n, said())
 	}
-	m.length += n
 	return nil
 }
 
@@ -177,11 +212,9 @@ func address[T any](pin *runtime.Pinner, x []T) uintptr {
 // predict adds tokens to a text, or begins a new one, and returns the logits of the next.
 func (m *loaded) predict(a PredictArgs) ([]float32, error) {
 	if a.Room > 0 {
-		if err := m.fit(a.Room); err != nil {
+		if err := m.begin(a.Room); err != nil {
 			return nil, err
 		}
-		c.ClearMemory(c.Memory(m.context), true)
-		m.length = 0
 	}
 	if n := m.length + len(a.Tokens); n > m.size {
 		return nil, fmt.Errorf("the text has %d tokens and the context room for %d", n, m.size)
@@ -189,11 +222,22 @@ func (m *loaded) predict(a PredictArgs) ([]float32, error) {
 	if err := m.extend(a.Tokens, false, nil); err != nil {
 		return nil, err
 	}
-	logits := c.LastLogits(m.context, -1)
-	if logits == nil {
+	logits, err := m.logitsAt(-1)
+	return slices.Clone(logits), err
+}
+
+// logitsAt returns the logits after the token at an index of the last batch, -1 for its last token.
+// They are llama.cpp's memory, and valid until the next batch.
+func (m *loaded) logitsAt(index int) ([]float32, error) {
+	at := c.LastLogits(m.context, int32(index))
+	if at == nil {
 		return nil, errors.New("llama.cpp gives no logits" + said())
 	}
-	return slices.Clone(unsafe.Slice((*float32)(logits), m.words)), nil
+	logits := unsafe.Slice((*float32)(at), m.words)
+	if slices.ContainsFunc(logits, func(x float32) bool { return math.IsNaN(float64(x)) }) {
+		return nil, errors.New("the model's output is not finite")
+	}
+	return logits, nil
 }
 
 func (m *loaded) free() {

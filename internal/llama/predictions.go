@@ -3,8 +3,10 @@
 package llama
 
 import (
+	"cmp"
 	"errors"
 	"math"
+	"slices"
 )
 
 // logitsNode is the name of the node that has a model's logits. It is the only one that is asked for
@@ -21,8 +23,8 @@ type taught struct {
 // taughtPart has the logits of some positions in a row.
 type taughtPart struct {
 	stored
-	logits tensor
-	rows   int64
+	logits      tensor
+	first, rows int
 }
 
 func (t *taught) free() {
@@ -31,11 +33,21 @@ func (t *taught) free() {
 	}
 }
 
-// logits runs a window and calls see with the logits of its tokens, as many at a time as llama.cpp
-// computes. first is the position of the first.
-func (m *loaded) logits(window []int32, see func(node tensor, first, rows int) error) error {
-	first := 0
-	err := m.run(window, func(t tensor, before bool) (bool, error) {
+// logits runs a window and calls see with the logits of its tokens from skip on, as many at a time as
+// llama.cpp computes. first is the position of the first. batch, unless it is 0, limits the tokens
+// that are computed together.
+func (m *loaded) logits(window []int32, skip, batch int, see func(node tensor, first, rows int) error) error {
+	if err := m.begin(len(window)); err != nil {
+		return err
+	}
+	batch = cmp.Or(batch, len(window))
+	for part := range slices.Chunk(window[:skip], batch) {
+		if err := m.extend(part, false, nil); err != nil {
+			return err
+		}
+	}
+	first := skip
+	watch := func(t tensor, before bool) (bool, error) {
 		if before || c.Name(t) != logitsNode {
 			return c.Name(t) == logitsNode, nil
 		}
@@ -43,17 +55,22 @@ func (m *loaded) logits(window []int32, see func(node tensor, first, rows int) e
 		err := see(t, first, min(rows, len(window)-1-first)) // the last predicts nothing
 		first += rows
 		return true, err
-	})
-	if err == nil && first != len(window) {
+	}
+	for part := range slices.Chunk(window[skip:], batch) {
+		if err := m.extend(part, true, watch); err != nil {
+			return err
+		}
+	}
+	if first != len(window) {
 		return errors.New("llama.cpp gives logits for other positions than asked")
 	}
-	return err
+	return nil
 }
 
 // teach keeps the logits of a window.
-func (s *Server) teach(window []int32) (*taught, error) {
+func (s *Server) teach(a TeachArgs) (*taught, error) {
 	t := &taught{}
-	err := s.model.logits(window, func(node tensor, _, rows int) error {
+	err := s.model.logits(a.Window, a.Skip, 0, func(node tensor, first, rows int) error {
 		if rows < 1 {
 			return nil
 		}
@@ -64,7 +81,7 @@ func (s *Server) teach(window []int32) (*taught, error) {
 		if err != nil {
 			return err
 		}
-		t.parts = append(t.parts, taughtPart{mem, logits, int64(rows)})
+		t.parts = append(t.parts, taughtPart{mem, logits, first, rows})
 		t.bytes += int64(c.Bytes(logits))
 		g := newScope(8, 8)
 		defer c.FreeScope(g)
@@ -78,21 +95,20 @@ func (s *Server) teach(window []int32) (*taught, error) {
 }
 
 // score scores a window beside the predictions of a teacher, which may be nil.
-func (s *Server) score(window []int32, t *taught) (out Scored, err error) {
-	part := 0
-	err = s.model.logits(window, func(node tensor, first, rows int) error {
+func (s *Server) score(a ScoreArgs, t *taught) (out Scored, err error) {
+	err = s.model.logits(a.Window, a.Skip, a.Batch, func(node tensor, first, rows int) error {
 		if rows < 1 {
 			return nil
 		}
-		var teacher tensor
+		var part taughtPart
 		if t != nil {
-			if part == len(t.parts) || t.parts[part].rows != int64(rows) {
+			at := slices.IndexFunc(t.parts, func(p taughtPart) bool { return p.first <= first && first+rows <= p.first+p.rows })
+			if at < 0 {
 				return errors.New("llama.cpp has cut the window otherwise than for the dense model")
 			}
-			teacher = t.parts[part].logits
-			part++
+			part = t.parts[at]
 		}
-		return s.computer(node).compare(node, teacher, window[first+1:][:rows], &out)
+		return s.computer(node).compare(node, part.logits, first-part.first, a.Window[first+1:][:rows], &out)
 	})
 	return out, err
 }
@@ -106,8 +122,9 @@ type compared struct {
 }
 
 // compare adds the scores of logits to out. The logits stay where they are: some numbers a position
-// come back. next are the tokens that follow the positions.
-func (x *computer) compare(logits, teacher tensor, next []int32, out *Scored) error {
+// come back. The teacher, unless it is 0, has the same positions from row taught on. next are the
+// tokens that follow the positions.
+func (x *computer) compare(logits, teacher tensor, taught int, next []int32, out *Scored) error {
 	const rows = 32 // logits of so many positions stay in the cache of a core
 	blocks := (len(next) + rows - 1) / rows
 	nodes := 40 * blocks
@@ -141,7 +158,7 @@ func (x *computer) compare(logits, teacher tensor, next []int32, out *Scored) er
 		b.best, b.top, b.share, _ = most(l)
 		outputs = append(outputs, b.target, b.best, b.top, b.share)
 		if teacher != 0 {
-			t := c.View2(s, teacher, words, n, stride, uintptr(from)*stride)
+			t := c.View2(s, teacher, words, n, stride, uintptr(taught+from)*stride)
 			var p tensor
 			b.teacherBest, b.teacherTop, b.teacherShare, p = most(t)
 			b.gap = c.SumRows(s, c.Mul(s, p, c.Sub(s, t, l)))
@@ -168,11 +185,12 @@ func (b compared) add(out *Scored) {
 		sums[i] = float64(top[i]) - math.Log(float64(share[i]))
 		out.NLL = append(out.NLL, sums[i]-float64(target[i]))
 	}
-	if b.gap == 0 {
+	best := read[int32](b.best, b.rows, 0)
+	if out.Top = append(out.Top, best...); b.gap == 0 {
 		return
 	}
 	top, share, gap := get(b.teacherTop), get(b.teacherShare), get(b.gap)
-	best, teacherBest := read[int32](b.best, b.rows, 0), read[int32](b.teacherBest, b.rows, 0)
+	teacherBest := read[int32](b.teacherBest, b.rows, 0)
 	for i, sum := range sums {
 		out.KL = append(out.KL, float64(gap[i])+sum-(float64(top[i])-math.Log(float64(share[i]))))
 		if best[i] == teacherBest[i] {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net/rpc"
 	"os"
 	"os/signal"
@@ -102,7 +101,7 @@ func (s *Server) Load(a LoadArgs, out *[]Weight) error {
 		s.model.free()
 		s.model = nil
 	}
-	if !a.AsRun {
+	if !a.AsRun || s.computers == nil {
 		if err := s.reset(a); err != nil {
 			return err
 		}
@@ -173,7 +172,7 @@ func (s *Server) Teach(a TeachArgs, _ *None) error {
 		old.free()
 		delete(s.teachers, a.Key)
 	}
-	need := int64(4*s.model.words) * int64(len(a.Window))
+	need := int64(4*s.model.words) * int64(len(a.Window)-a.Skip)
 	for len(s.teachers) > 0 {
 		total, oldest := need, ""
 		for key, t := range s.teachers {
@@ -188,7 +187,7 @@ func (s *Server) Teach(a TeachArgs, _ *None) error {
 		s.teachers[oldest].free()
 		delete(s.teachers, oldest)
 	}
-	t, err := s.teach(a.Window)
+	t, err := s.teach(a)
 	if err != nil {
 		return err
 	}
@@ -211,7 +210,7 @@ func (s *Server) Score(a ScoreArgs, out *Scored) (err error) {
 		s.clock++
 		t.used = s.clock
 	}
-	*out, err = s.score(a.Window, t)
+	*out, err = s.score(a, t)
 	return err
 }
 
@@ -251,11 +250,6 @@ func (s *Server) Predict(a PredictArgs, out *Floats) error {
 	logits, err := s.model.predict(a)
 	if err != nil {
 		return err
-	}
-	for _, x := range logits {
-		if math.IsNaN(float64(x)) {
-			return errors.New("the model's output is not finite")
-		}
 	}
 	out.Data = bytesOf(logits)
 	return nil

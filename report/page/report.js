@@ -68,8 +68,11 @@ function scale(low, high, text) {
 // are gap apart on the logarithmic scale; otherwise they stand above the front, to the right.
 function addLabels(list, target, kl, gap) {
   const middle = d3.mean(d3.extent(list, m => m.bytes));
-  const text = {x: m => m.bytes / unitBytes, y: "at", text: m => m.presets?.[0] ?? kind(m), fill: "var(--soft)", stroke: "var(--card)", strokeWidth: 4};
-  if (!target) return Plot.text(list, {...text, y: m => m.kl.value, dx: 7, dy: -9, textAnchor: "start"});
+  const text = {x: m => m.bytes / unitBytes, y: "at", text: m => m.name ?? m.presets?.[0] ?? kind(m), fill: m => m.name ? "var(--other)" : "var(--soft)", stroke: "var(--card)", strokeWidth: 4};
+  if (!target) {
+    const above = {...text, y: m => m.kl.value, dy: -10}, left = m => m.name && m.bytes >= middle; // a long name would leave the plot
+    return [Plot.text(list, {...above, filter: m => !left(m), dx: 7, textAnchor: "start"}), Plot.text(list, {...above, filter: left, dx: -7, textAnchor: "end"})];
+  }
   let last = 0;
   const labels = d3.sort(list, m => m.kl.value).map(m => ({...m, at: last = Math.max(m.kl.value, last * Math.exp(gap))}));
   kl.domain[1] = Math.max(kl.domain[1], last * 1.1);
@@ -83,24 +86,26 @@ function addLabels(list, target, kl, gap) {
 function drawFront(width) {
   const drawn = models.filter(m => m.kl.value > 0); // a logarithm has no 0
   const x = m => m.bytes / unitBytes, y = m => m.kl.value;
-  const points = drawn.filter(m => !m.kinds), baselines = drawn.filter(m => m.kinds);
-  const shade = m => m.kinds ? "var(--base)" : colour(m.run);
+  const points = drawn.filter(m => !m.kinds), baselines = drawn.filter(m => m.kinds && !m.name), others = drawn.filter(m => m.name);
+  const shade = m => m.name ? "var(--other)" : m.kinds ? "var(--base)" : colour(m.run);
   const {y: kl, axis} = logarithmic(drawn.map(y)), height = Math.max(300, Math.min(460, width * 0.6));
-  const labelled = runs.length > 1 ? [] : runs[0].target ? drawn : drawn.filter(m => m.presets && width > 600); // where there is room
+  const labelled = runs.length > 1 ? others : runs[0].target ? drawn : drawn.filter(m => m.name || m.presets && width > 600); // where there is room
   const labels = labelled.length > 0 ? addLabels(labelled, runs[0].target, kl, 18 / height * Math.log(kl.domain[1] / kl.domain[0])) : null;
   const plot = Plot.plot({
     ariaLabel: "Size against KL divergence", width, height, marginLeft: 58, marginBottom: 40, y: kl,
     x: {label: `size, ${unit}`, nice: true, ticks: width / 80},
     marks: [
+      kl.domain[0] < asGood ? Plot.rect([0], {y1: kl.domain[0], y2: Math.min(asGood, kl.domain[1]), fill: "var(--run2)", fillOpacity: 0.08}) : null,
       axis,
       Plot.line(baselines.filter(m => m.kinds.includes("uniform")), {x, y, z: m => m.run.id, stroke: "var(--base)", strokeDasharray: "3,3"}),
       Plot.line(points.filter(m => !m.parent), {x, y, z: m => m.run.id, stroke: m => colour(m.run), strokeWidth: 2}),
       Plot.ruleX(drawn, {x, y1: m => Math.max(y(m) - m.kl.stderr, y(m) / 10), y2: m => y(m) + m.kl.stderr, stroke: shade}),
       labels,
       Plot.dot(baselines, {x, y, r: 4, stroke: "var(--base)", fill: "var(--card)", symbol: m => m.kinds.includes("uniform") ? "circle" : "diamond"}),
+      Plot.dot(others, {x, y, r: 5, fill: "var(--other)", symbol: "square"}),
       Plot.dot(points, {x, y, r: 5, stroke: shade, strokeWidth: 2, fill: m => m.answer || m.parent ? shade(m) : "var(--card)", symbol: m => m.parent ? "star" : "circle"}),
       Plot.dot(drawn.filter(m => m === chosen), {x, y, r: 10, stroke: "var(--ink)", strokeWidth: 1.5}),
-      Plot.tip(drawn, Plot.pointer({x, y, title: m => `${size(m.bytes)}, ${m.bits.toFixed(2)} bits per weight\nKL ${mean(m.kl)}\n${described(m)} ${m.kinds ? "" : m.id}`})),
+      Plot.tip(drawn, Plot.pointer({x, y, title: m => `${size(m.bytes)}, ${m.bits.toFixed(2)} bits per weight\nKL ${mean(m.kl)}, ${m.closeness}\n${m.name ?? described(m)} ${m.kinds ? "" : m.id}`})),
     ],
   });
   plot.addEventListener("click", () => plot.value && choose(plot.value));
@@ -136,6 +141,10 @@ function drawMap(label, cells, width, color) {
 // drawLevels plots what is kept of each unit of the chosen model.
 function drawLevels(width) {
   const {run, levels} = chosen;
+  if (!levels) { // of a file
+    for (const id of ["outside", "levels-scale"]) byId(id).replaceChildren();
+    return "";
+  }
   const inner = run.units.filter(u => !run.units.some(v => v.name.startsWith(u.name + "."))); // without sub-blocks around others
   const all = inner.flatMap(u => u.levels.map(l => l.kept)), low = run.quantized ? Math.min(...all) : 0, high = Math.max(...all);
   const cells = inner.map(u => {
@@ -198,7 +207,8 @@ function drawSearch(width) {
 function verdict() {
   const {kl, bytes, bits} = chosen;
   let text = `${files(chosen).length > 0 ? files(chosen).join(", ") + ": " : ""}${size(bytes)}, ${bits.toFixed(2)} bits per weight, ${Math.round(100 * bytes / chosen.run.dense_bytes)} % of the original in 16 bits: KL ${mean(kl)}`;
-  text += chosen.searched ? " on the text of the search." : ".";
+  if (chosen.name) text = `${chosen.name}: ${text}`;
+  text += `${chosen.searched ? " on the text of the search" : ""}, which is ${chosen.closeness}.`;
   if (chosen.same_top !== undefined) {
     text += ` The most likely token is the same at ${(100 * chosen.same_top).toFixed(1)} % of positions; half of them have a KL below ${number(chosen.kl_median)}, 99 % below ${number(chosen.kl_p99)}.`;
   }
@@ -208,12 +218,12 @@ function verdict() {
 // drawTable lists all models.
 function drawTable() {
   const several = runs.length > 1;
-  const head = ["model", "size", "KL", "NLL", "same token", "bits per weight", "kind", ...several ? ["run"] : []];
+  const head = ["model", "size", "KL", "NLL", "same token", "bits per weight", "which is", "kind", ...several ? ["run"] : []];
   const alignment = i => i === 0 ? "id" : i > 5 ? "text" : "";
   const rows = models.map(m => {
     const button = element("button", {type: "button", onclick: () => choose(m)}, m.id);
-    const cells = [button, size(m.bytes), mean(m.kl), mean(m.nll), m.same_top === undefined ? "" : (100 * m.same_top).toFixed(1) + " %", m.bits.toFixed(3), described(m), ...several ? [m.run.id] : []];
-    const row = element("tr", {className: m.kinds ? "baseline" : ""}, ...cells.map((c, i) => element("td", {className: alignment(i)}, c)));
+    const cells = [button, size(m.bytes), mean(m.kl), mean(m.nll), m.same_top === undefined ? "" : (100 * m.same_top).toFixed(1) + " %", m.bits.toFixed(3), m.closeness.replace(/ (to|from) the original$/, ""), described(m), ...several ? [m.run.id] : []];
+    const row = element("tr", {className: m.kinds && !m.name ? "baseline" : ""}, ...cells.map((c, i) => element("td", {className: alignment(i)}, c)));
     m.row = row;
     return row;
   });
@@ -229,6 +239,16 @@ function drawRepeat() {
     ...(run.starts ?? []).flatMap(start => [element("p", {}, start.about), command(start.command)]),
     command(run.command),
     element("dl", {}, ...run.inputs.flatMap(([name, value]) => [element("dt", {}, name), element("dd", {}, value)])),
+  ]));
+}
+
+// drawChecks says how the files answer that were checked.
+function drawChecks() {
+  const checked = runs.flatMap(run => run.files ?? []).filter(f => f.check);
+  byId("checks-section").hidden = checked.length === 0;
+  byId("checks").replaceChildren(...checked.flatMap(({path, check}) => [
+    element("p", {}, element("strong", {}, `${path} ${check.verdict}`), `, by ${check.runtime}.`),
+    element("dl", {}, ...check.lines.flatMap(([label, text]) => [element("dt", {}, label), element("dd", {}, text)])),
   ]));
 }
 
@@ -249,7 +269,8 @@ function drawLegend() {
   };
   byId("legend").replaceChildren(
     ...runs.map(run => item(runs.length > 1 ? run.id : "paretopress", colour(run), colour(run))),
-    item("baselines; the dashed line joins those with uniform levels", "var(--base)", "transparent"),
+    models.some(m => m.kinds && !m.name) ? item("baselines; the dashed line joins those with uniform levels", "var(--base)", "transparent") : "",
+    models.some(m => m.name) ? item("other files", "var(--other)", "var(--other)") : "",
     models.some(m => m.parent) ? "★ healed" : "");
 }
 
@@ -261,7 +282,7 @@ function draw() {
   byId("costs").replaceChildren(drawCosts(width));
   byId("search").replaceChildren(drawSearch(width));
   byId("verdict").textContent = verdict();
-  byId("export").replaceChildren(command(chosen.run.export.replaceAll("POINT", chosen.id)));
+  byId("export").replaceChildren(chosen.name ? "" : command(chosen.run.export.replaceAll("POINT", chosen.id)));
   byId("choice").value = models.indexOf(chosen);
   for (const m of models) m.row.ariaCurrent = m === chosen;
 }
@@ -274,10 +295,11 @@ function summary() {
     `; the original has ${[...new Set(runs.map(run => size(run.dense_bytes)))].join(", ")}.` + (runs.some(run => run.partial) ? " A run has not finished." : "");
 }
 
+drawChecks();
 if (models.length === 0) { // of a run that was quick, or stopped early
   const paths = runs.flatMap(run => run.files ?? []).map(f => f.path);
-  byId("summary").textContent = paths.length > 0 ? `${paths.join(", ")}: not measured yet.` : "No model has been scored yet.";
-  document.querySelector("main").hidden = true;
+  byId("summary").textContent = paths.length > 0 ? `${paths.join(", ")}: not measured on held-out text yet.` : "No model has been scored yet.";
+  for (const section of document.querySelectorAll("main > section:not(#checks-section)")) section.hidden = true;
 } else {
   byId("summary").textContent = summary();
   drawLegend();

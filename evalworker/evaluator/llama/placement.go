@@ -7,6 +7,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/llama"
 	"github.com/paretopress/paretopress/internal/packed"
+	"github.com/paretopress/paretopress/model"
 )
 
 // placement says how and where the weights are held.
@@ -57,17 +58,24 @@ const besideWeights = 512 << 20
 // blocksOn returns how many of the last blocks have room in the free memory of a device, the head
 // being one more; -1 if all have.
 func (m *Model) blocksOn(d llama.Device) int {
-	sizes := make([]int64, m.config.Layers+1)
-	for _, unit := range m.config.Matrices() {
-		if unit.Block >= 0 && unit.Block < len(sizes) {
-			sizes[unit.Block] += m.place.kind.Bytes(unit.Rows, unit.Cols)
-		}
-	}
-	if m.config.TieEmbeddings { // a copy
-		sizes[m.config.Layers] = m.place.kind.Bytes(m.config.Vocab, m.config.Hidden)
-	}
+	sizes := blockSizes(m.config, m.place.kind.Bytes)
 	logits := int64(4*m.config.Vocab) * llama.RowsAtOnce
 	return lastThatFit(sizes, cardRoom(d)-4*logits) // of the candidate, the model and what compares them
+}
+
+// blockSizes returns the bytes of each block of a model and then of its head, given the bytes of a
+// matrix.
+func blockSizes(c model.Config, bytes func(rows, cols int) int64) []int64 {
+	sizes := make([]int64, c.Layers+1)
+	for _, unit := range c.Matrices() {
+		if unit.Block >= 0 && unit.Block < len(sizes) {
+			sizes[unit.Block] += bytes(unit.Rows, unit.Cols)
+		}
+	}
+	if c.TieEmbeddings { // a copy
+		sizes[c.Layers] = bytes(c.Vocab, c.Hidden)
+	}
+	return sizes
 }
 
 // lastThatFit returns how many of the last sizes have room together; -1 for all.

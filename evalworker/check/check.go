@@ -1,0 +1,314 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/evalworker/task"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// Options say what to check.
+type Options struct {
+	Prompts []Prompt
+	// MaxTokens limits the original's answers; 0: 256, or 2048 for a model that reasons first, or 64
+	// for one without a chat template. Where the original's answer ends, the file's may be twice as long
+	// as the limit.
+	MaxTokens int
+	Text      string    // for the KL divergence, as a job names it; empty: the builtin model's text
+	Context   int       // the long context in tokens, as far as model and text allow; 0: none
+	Task      task.Task // nil: none
+}
+
+// Default limits of answers in tokens.
+const (
+	chatTokens     = 256
+	thinkingTokens = 2048
+	plainTokens    = 64
+)
+
+// Original is a model that has answered, with what files are compared with.
+type Original struct {
+	runtime evaluator.Runtime
+	options Options
+	config  model.Config
+	format  format
+	chat    bool
+	limit   int // of answers, in tokens
+
+	prompts []Prompt  // those that fit into the context
+	texts   []string  // as the model read them
+	tokens  [][]int32 // of the texts
+	answers []Answer
+	notes   []string
+
+	passages passages
+	noise    noise
+	choices  task.Tokens
+	chosen   []int // answers to the task
+}
+
+// Prepare reads the prompts and the text as a model does, without running it. Errors of the input
+// match [fault.ErrJob].
+func Prepare(ck *model.Checkpoint, o Options) (*Original, error) {
+	f, err := formatOf(ck)
+	if err != nil {
+		return nil, err
+	}
+	m := &Original{options: o, config: ck.Config(), format: f, chat: f.template != nil, limit: o.MaxTokens}
+	switch {
+	case m.limit > 0:
+	case !m.chat:
+		m.limit = plainTokens
+	case f.thinks():
+		m.limit = thinkingTokens
+	default:
+		m.limit = chatTokens
+	}
+	if f.broken != nil {
+		m.notes = append(m.notes, fmt.Sprintf("the original's chat template is broken, so both models continue the prompts as plain text: %v", f.broken))
+	} else if !m.chat {
+		m.notes = append(m.notes, "the original has no chat template, so both models continue the prompts as plain text")
+	}
+	var refused error
+	for _, p := range o.Prompts {
+		if err := m.add(p); err != nil {
+			refused = fmt.Errorf("prompt %q is left out: %w", p.Name, err)
+			m.notes = append(m.notes, refused.Error())
+		}
+	}
+	if len(m.prompts) == 0 {
+		return nil, fault.Job("the original can read none of the prompts; %w", refused)
+	}
+	m.choices = o.Task.Encode(f.encode, m.config.Within(1<<30))
+	m.passages, err = passagesOf(ck, o.Text, o.Context)
+	return m, err
+}
+
+// add adds a prompt, or says why the model cannot read it.
+func (m *Original) add(p Prompt) (err error) {
+	text := plain(p)
+	if !m.chat {
+		p.Tools = ""
+	} else if text, err = m.format.render(p); err != nil {
+		return err
+	}
+	tokens := m.format.encode([]byte(text))
+	if m.room(tokens, 2) < 2 {
+		return fmt.Errorf("it has %d tokens, and the model's context %d", len(tokens), m.config.MaxPositions)
+	}
+	m.prompts, m.texts, m.tokens = append(m.prompts, p), append(m.texts, text), append(m.tokens, tokens)
+	return nil
+}
+
+// room returns how many of n tokens fit into the context after a prompt.
+func (m *Original) room(prompt []int32, n int) int {
+	return m.config.Within(len(prompt)+n) - len(prompt)
+}
+
+// Fits returns an error that matches [fault.ErrJob] unless a file can be a version of the model.
+func (m *Original) Fits(file *model.Checkpoint) error {
+	if c := file.Config(); c.Vocab != m.config.Vocab || c.Hidden != m.config.Hidden {
+		return fault.Job("they are not versions of one model: the original has %d tokens and a width of %d, the file %d and %d", m.config.Vocab, m.config.Hidden, c.Vocab, c.Hidden)
+	}
+	return nil
+}
+
+// Run loads the model that was prepared into a runtime and lets it answer. Files are compared in the
+// same runtime.
+func (m *Original) Run(ctx context.Context, rt evaluator.Runtime, ck *model.Checkpoint, report payload.Reporter) error {
+	m.runtime = rt
+	report(payload.Progress{Note: "loading"})
+	ends, err := rt.Load(ctx, ck)
+	if err != nil {
+		return err
+	}
+	// The original is the measure, so it ends where its template does even if its metadata do not.
+	if closers := m.format.closers(); len(closers) > 0 && !slices.ContainsFunc(closers, func(id int32) bool { return slices.Contains(ends, id) }) {
+		ends = append(ends, closers[len(closers)-1])
+	}
+	limits := make([]int, len(m.prompts))
+	for i, tokens := range m.tokens {
+		limits[i] = m.room(tokens, m.limit)
+	}
+	if m.answers, err = m.answer(ctx, m.format, m.tokens, limits, ends, report); err != nil {
+		return err
+	}
+	cut := 0
+	for _, a := range m.answers {
+		if m.chat && !a.Ends && !a.Repeats {
+			cut++
+		}
+	}
+	if 3*cut > len(m.answers) {
+		m.notes = append(m.notes, fmt.Sprintf("%d of the original's answers have not ended after %d tokens and say nothing about the file's: --max-tokens allows more", cut, m.limit))
+	}
+	if m.chosen, err = m.choose(ctx, report); err != nil {
+		return err
+	}
+	m.noise, err = m.passages.teach(ctx, rt, counter(report, "tokens", m.passages.tokens(), "reading a text"))
+	return err
+}
+
+// Compare loads a file in place of the model before and compares it with the original, which must
+// have been run.
+func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report payload.Reporter) (Result, error) {
+	r := Result{Runtime: m.runtime.String(), Bytes: file.FileBytes(), Chat: m.chat, Notes: m.notes, Problems: []Problem{}}
+	if err := m.Fits(file); err != nil {
+		return r, err
+	}
+	f, err := formatOf(file)
+	if err != nil {
+		return r, err
+	}
+	report(payload.Progress{Note: "loading"})
+	ends, err := m.runtime.Load(ctx, file)
+	if err != nil {
+		return r, err
+	}
+	tokens, limits := make([][]int32, len(m.prompts)), make([]int, len(m.prompts))
+	for i, was := range m.answers {
+		tokens[i], limits[i] = m.asFile(f, i, &r), m.limit
+		if was.Ends {
+			limits[i] *= 2
+			if end := was.ids[len(was.ids)-1]; !slices.Contains(ends, end) {
+				r.fault(KindEndToken, m.prompts[i], fmt.Sprintf("the original ends its answer with %s (token %d), at which the file does not stop", m.format.vocabulary.Tokens[end].Text, end))
+			}
+		}
+		limits[i] = m.room(tokens[i], limits[i])
+	}
+	answers, err := m.answer(ctx, f, tokens, limits, ends, report)
+	if err != nil {
+		return r, err
+	}
+	step := counter(report, "paths", len(answers), "following the original's answers")
+	for i, p := range m.prompts {
+		e := Exchange{Name: p.Name, Prompt: p.Text(), Original: m.answers[i], File: answers[i]}
+		if e.Departures, err = m.departures(ctx, i); err != nil {
+			return r, err
+		}
+		r.Answers = append(r.Answers, e)
+		step(1)
+	}
+	if len(m.options.Task) > 0 {
+		chosen, err := m.choose(ctx, report)
+		if err != nil {
+			return r, err
+		}
+		flips := m.options.Task.Flips(m.chosen, chosen)
+		r.Task = &flips
+	}
+	r.judge()
+	r.Short, r.Long, err = m.passages.compare(ctx, m.runtime, m.noise, counter(report, "tokens", m.passages.tokens(), "reading a text"))
+	return r, err
+}
+
+// asFile returns a prompt as the file's runtime would read it, and notes the faults that it shows. If
+// the file cannot format the prompt, it gets the original's text, so that its weights are still judged.
+func (m *Original) asFile(f format, i int, r *Result) []int32 {
+	p, text := m.prompts[i], m.texts[i]
+	if m.chat {
+		own, err := f.render(p)
+		switch {
+		case errors.Is(err, errNoTemplate):
+			r.fault(KindTemplate, p, "the file has no chat template, and the original has one")
+		case err != nil:
+			r.fault(KindTemplate, p, err.Error())
+		case own != text:
+			r.fault(KindTemplate, p, "the file's chat template writes "+difference(text, own))
+			if tokens := f.encode([]byte(own)); m.room(tokens, 2) == 2 {
+				return tokens
+			}
+		}
+	}
+	if tokens := f.encode([]byte(text)); !slices.Equal(tokens, m.tokens[i]) {
+		r.fault(KindTokenizer, p, fmt.Sprintf("the file reads the prompt as other tokens than the original does, %d in place of %d", len(tokens), len(m.tokens[i])))
+	}
+	return m.tokens[i]
+}
+
+// fault notes a fault of the file with the first prompt that shows it.
+func (r *Result) fault(kind string, p Prompt, text string) {
+	if !slices.ContainsFunc(r.Problems, func(known Problem) bool { return known.Kind == kind }) {
+		r.Problems = append(r.Problems, Problem{Kind: kind, Name: p.Name, Prompt: p.Text(), Text: text})
+	}
+}
+
+// answer lets the loaded model answer, each prompt with up to its limit of tokens.
+func (m *Original) answer(ctx context.Context, f format, prompts [][]int32, limits []int, ends []int32, report payload.Reporter) ([]Answer, error) {
+	room := 0
+	for i, p := range prompts {
+		room = max(room, len(p)+limits[i])
+	}
+	answers := make([]Answer, len(prompts))
+	step := counter(report, "answers", len(prompts), "")
+	err := m.runtime.Answer(ctx, prompts, room, func(i int, token int32) bool {
+		a := &answers[i]
+		a.ids = append(a.ids, token)
+		a.Ends = slices.Contains(ends, token)
+		if !a.Ends && !loops(a.ids) && len(a.ids) < limits[i] {
+			step(0)
+			return true
+		}
+		step(1)
+		return false
+	})
+	for i := range answers {
+		a := &answers[i]
+		written := a.ids
+		if a.Ends {
+			written = written[:len(written)-1]
+		}
+		a.Text, a.Tokens, a.Repeats = string(f.tokenizer.Decode(written)), len(a.ids), !a.Ends && (loops(a.ids) || drones(a.ids))
+		if m.prompts[i].Tools != "" {
+			valid := hasObject(a.Text)
+			a.ValidCall = &valid
+		}
+	}
+	return answers, err
+}
+
+// departures counts the tokens of the original's answer to a prompt in whose place the loaded model
+// would write another one.
+func (m *Original) departures(ctx context.Context, i int) (n int, err error) {
+	path := m.answers[i].ids
+	top, err := m.runtime.Top(ctx, evaluator.Passage{Tokens: slices.Concat(m.tokens[i], path), From: len(m.tokens[i])})
+	for j, token := range top {
+		if token != path[j] {
+			n++
+		}
+	}
+	return n, err
+}
+
+// choose returns the loaded model's answers to the task.
+func (m *Original) choose(ctx context.Context, report payload.Reporter) ([]int, error) {
+	nll := make([]float64, len(m.choices.Windows))
+	if len(nll) == 0 {
+		return nil, nil
+	}
+	step := counter(report, "choices", len(nll), "")
+	for i, window := range m.choices.Windows {
+		var err error
+		if nll[i], err = m.runtime.NLL(ctx, evaluator.Passage{Tokens: window, From: m.choices.Starts[i]}); err != nil {
+			return nil, err
+		}
+		step(1)
+	}
+	return m.options.Task.Answers(nll), nil
+}
+
+// counter reports the start of some work, and returns a function that reports further units as done.
+func counter(report payload.Reporter, unit string, total int, note string) func(done int) {
+	p := payload.Progress{Total: int64(total), Unit: unit, Note: note}
+	report(p)
+	return func(done int) {
+		p.Done += int64(done)
+		report(p)
+	}
+}

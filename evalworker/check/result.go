@@ -1,0 +1,170 @@
+package check
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/paretopress/paretopress/evalworker/task"
+	"github.com/paretopress/paretopress/objective"
+)
+
+// Result says how a file answers beside its original.
+type Result struct {
+	Runtime string `json:"runtime"`
+	Bytes   int64  `json:"bytes"` // of the file
+	// Passed is false if the file has a fault, or if its answers are worse or longer than the
+	// original's by more than two standard errors. Single answers differ by chance, both ways.
+	Passed  bool   `json:"passed"`
+	Verdict string `json:"verdict"` // the same in words
+	Chat    bool   `json:"chat"`    // false: the original has no chat template, and prompts were continued
+
+	Prompts     int   `json:"prompts"`
+	ToolPrompts int   `json:"tool_prompts"`
+	Original    Tally `json:"original"`
+	File        Tally `json:"file"`
+	Same        int   `json:"same_answers"` // token for token
+	// Length is the geometric mean of the lengths of the file's answers over the original's, where
+	// the original ends and the file does not loop; nil if there is no such prompt.
+	Length *objective.Mean `json:"length_ratio,omitempty"`
+	// Departures is the number of tokens in the original's answers, of Original.Tokens, in whose place
+	// the file would write another one if it had written the same until there.
+	Departures int `json:"departures"`
+
+	Short  *Divergence `json:"short_context,omitempty"`
+	Long   *Divergence `json:"long_context,omitempty"`
+	Task   *task.Flips `json:"task,omitempty"`
+	Drafts *Drafts     `json:"drafts,omitempty"`
+
+	Problems []Problem  `json:"problems"` // faults first
+	Notes    []string   `json:"notes,omitempty"`
+	Answers  []Exchange `json:"answers"`
+}
+
+// Tally counts the answers of a model.
+type Tally struct {
+	End        int `json:"end"`
+	Repeat     int `json:"repeat"`
+	ValidCalls int `json:"valid_tool_calls"`
+	Tokens     int `json:"tokens"`
+}
+
+// Exchange is a prompt with the answers of both models.
+type Exchange struct {
+	Name       string `json:"name"`
+	Prompt     string `json:"prompt"` // the last message
+	Original   Answer `json:"original"`
+	File       Answer `json:"file"`
+	Departures int    `json:"departures"` // see [Result]
+}
+
+// Problem is something that the file does wrong, with a prompt that shows it.
+type Problem struct {
+	Kind   string `json:"kind"`
+	Name   string `json:"name"`   // of the prompt
+	Prompt string `json:"prompt"` // its last message
+	Text   string `json:"text"`   // what is wrong
+}
+
+// Kinds of problems. The first three are faults of the file, the others flaws of single answers that
+// the original's answer does not have.
+const (
+	KindTemplate  = "template"
+	KindTokenizer = "tokenizer"
+	KindEndToken  = "end-token"
+	KindLoop      = "loop"
+	KindNoEnd     = "no-end"
+	KindToolCall  = "tool-call"
+)
+
+// faults names the faults of a file by their kinds.
+var faults = map[string]string{KindTemplate: "a broken chat template", KindTokenizer: "another tokenizer", KindEndToken: "a missing end token"}
+
+// add counts an answer.
+func (t *Tally) add(a Answer) {
+	count := func(n *int, is bool) {
+		if is {
+			*n++
+		}
+	}
+	count(&t.End, a.Ends)
+	count(&t.Repeat, a.Repeats)
+	count(&t.ValidCalls, a.ValidCall != nil && *a.ValidCall)
+	t.Tokens += a.Tokens
+}
+
+// tooLong is the ratio of lengths from which a file rambles, if the ratio is no chance.
+const tooLong = 1.5
+
+// judge counts the answers, names those that only the file gets wrong, and gives the verdict. The
+// problems so far are the file's faults.
+func (r *Result) judge() {
+	var found []string
+	for _, p := range r.Problems {
+		found = append(found, faults[p.Kind])
+	}
+	var logs []float64 // of the ratios of lengths
+	worse, better := 0, 0
+	for _, e := range r.Answers {
+		r.count(e)
+		if e.Original.Ends && !e.File.Repeats {
+			logs = append(logs, math.Log(float64(e.File.Tokens)/float64(e.Original.Tokens)))
+		}
+		switch was, is := e.Original.flaw(r.Chat), e.File.flaw(r.Chat); {
+		case was == "" && is != "":
+			worse++
+			if len(found) == 0 { // a fault explains them all
+				r.Problems = append(r.Problems, Problem{Kind: is, Name: e.Name, Prompt: e.Prompt, Text: e.describe(is)})
+			}
+		case was != "" && is == "":
+			better++
+		}
+	}
+	rambles := false
+	if len(logs) > 0 {
+		m := objective.MeanOf(logs, slices.Repeat([]int{1}, len(logs)))
+		ratio := math.Exp(m.Value)
+		r.Length = &objective.Mean{Value: ratio, Error: ratio * m.Error}
+		rambles = len(logs) > 1 && ratio > tooLong && m.Value > 2*m.Error
+	}
+	switch {
+	case len(found) > 0:
+		r.Verdict = "has " + strings.Join(found, " and ")
+	case worse > better && (worse-better)*(worse-better) >= 4*(worse+better): // McNemar's test
+		r.Verdict = fmt.Sprintf("answers worse than the original: %d of %d answers go wrong only in the file, %d only in the original", worse, r.Prompts, better)
+	case rambles:
+		r.Verdict = fmt.Sprintf("writes %.1f times as much as the original", r.Length.Value)
+	case worse > 0:
+		r.Passed, r.Verdict = true, fmt.Sprintf("answers about as the original does: %d of %d answers went wrong only in the file, %d only in the original", worse, r.Prompts, better)
+	default:
+		r.Passed, r.Verdict = true, "answers as the original does"
+	}
+}
+
+// count adds an exchange to the sums.
+func (r *Result) count(e Exchange) {
+	r.Prompts++
+	if e.File.ValidCall != nil {
+		r.ToolPrompts++
+	}
+	if slices.Equal(e.Original.ids, e.File.ids) {
+		r.Same++
+	}
+	r.Original.add(e.Original)
+	r.File.add(e.File)
+	r.Departures += e.Departures
+}
+
+// describe says what a flaw of the file's answer is.
+func (e Exchange) describe(kind string) string {
+	const shown = 60 // characters
+	text := []rune(strings.Join(strings.Fields(e.File.Text), " "))
+	switch kind {
+	case KindLoop:
+		return fmt.Sprintf("the answer repeats itself: %q", "…"+string(text[max(0, len(text)-shown):]))
+	case KindNoEnd:
+		return fmt.Sprintf("the answer has not ended after %d tokens, the original's after %d", e.File.Tokens, e.Original.Tokens)
+	}
+	return fmt.Sprintf("the tool call is no valid JSON: %q", string(text[:min(len(text), shown)]))
+}

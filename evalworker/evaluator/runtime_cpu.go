@@ -1,0 +1,179 @@
+package evaluator
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/paretopress/paretopress/engine"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/model"
+)
+
+// cpuRuntime is the [Runtime] of package engine.
+type cpuRuntime struct {
+	options  Options
+	model    *engine.Model
+	teachers map[string]*engine.Teacher // by WindowKey
+}
+
+// EngineRuntime returns the [Runtime] that is always there. It computes in exact numerics with
+// decoded weights, so it has no noise and shows what the weights alone change.
+func EngineRuntime(o Options) Runtime {
+	return &cpuRuntime{options: o.WithDefaults(), teachers: map[string]*engine.Teacher{}}
+}
+
+func (r *cpuRuntime) String() string { return "the program's own engine" }
+
+func (r *cpuRuntime) Close() {
+	if r.model != nil {
+		r.model.Close()
+		r.model = nil
+	}
+}
+
+func (r *cpuRuntime) Load(_ context.Context, ck *model.Checkpoint) (ends []int32, err error) {
+	r.Close()
+	if r.model, err = engine.Load(ck, engine.Options{Threads: r.options.Threads, Cache: max(0, r.options.Cache)}); err != nil {
+		return nil, err
+	}
+	return endTokens(ck)
+}
+
+// endNames are control tokens that end an answer in llama.cpp whatever a file's metadata say.
+var endNames = []string{"<|im_end|>", "<|eot_id|>", "<|eom_id|>", "<|end|>", "<end_of_turn>", "<|endoftext|>", "<|end_of_text|>"}
+
+// endTokens returns the tokens at which the usual runtime of a model ends an answer: llama.cpp for a
+// GGUF file, transformers for a folder.
+func endTokens(ck *model.Checkpoint) (ends []int32, err error) {
+	v, err := ck.Vocabulary()
+	if err != nil {
+		return nil, err
+	}
+	if v.EOS >= 0 {
+		ends = append(ends, int32(v.EOS))
+	}
+	if ck.GGUFPath() == "" {
+		var several struct {
+			IDs []int32 `json:"eos_token_id"`
+		}
+		if data, err := ck.ReadFile("generation_config.json"); err == nil && json.Unmarshal(data, &several) == nil {
+			ends = append(ends, several.IDs...) // a single number is the vocabulary's
+		}
+		return ends, nil
+	}
+	for _, name := range []string{"eot", "eom"} {
+		if id, err := ck.Parts()[0].Int("tokenizer.ggml."+name+"_token_id", -1); err == nil && id >= 0 {
+			ends = append(ends, int32(id))
+		}
+	}
+	for id, t := range v.Tokens {
+		if slices.Contains(endNames, t.Text) {
+			ends = append(ends, int32(id))
+		}
+	}
+	return ends, nil
+}
+
+// errAnswered ends the writing of texts that have all ended.
+var errAnswered = errors.New("all prompts are answered")
+
+func (r *cpuRuntime) Answer(ctx context.Context, prompts [][]int32, room int, more func(int, int32) bool) error {
+	together := max(1, int(max(r.options.Teachers, r.options.Cache/2)/r.model.TextBytes(room)))
+	for first := 0; first < len(prompts); first += together {
+		some := prompts[first:min(first+together, len(prompts))]
+		if err := r.answer(ctx, some, room, func(i int, token int32) bool { return more(first+i, token) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// answer answers prompts side by side. The engine writes texts of one length from one token each, so
+// a text is fed its prompt first and is padded after its end.
+func (r *cpuRuntime) answer(ctx context.Context, prompts [][]int32, room int, more func(int, int32) bool) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	first := make([]int32, len(prompts))
+	for i, p := range prompts {
+		first[i] = p[0]
+	}
+	var mu sync.Mutex
+	ended, left := make([]bool, len(prompts)), len(prompts)
+	_, err := r.model.Generate(ctx, first, room, func(i int, text []int32, logits []float32) int32 {
+		if len(text) < len(prompts[i]) {
+			return prompts[i][len(text)]
+		}
+		token := int32(slices.Index(logits, slices.Max(logits)))
+		mu.Lock()
+		defer mu.Unlock()
+		switch {
+		case ended[i]:
+		case token < 0: // NaN equals nothing
+			stop(fault.NotFinite("the model's output is not finite"))
+		case !more(i, token):
+			ended[i] = true
+			if left--; left == 0 {
+				stop(errAnswered)
+			}
+		}
+		return max(0, token)
+	}, nil)
+	if cause := context.Cause(ctx); errors.Is(cause, errAnswered) {
+		return nil
+	} else if cause != nil {
+		return cause
+	}
+	return err
+}
+
+func (r *cpuRuntime) Top(ctx context.Context, p Passage) ([]int32, error) {
+	t, err := r.model.Teach(ctx, [][]int32{p.Tokens}, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	return t.Top(p.Tokens)[p.From-1:], nil
+}
+
+func (r *cpuRuntime) NLL(ctx context.Context, p Passage) (float64, error) {
+	out, err := r.model.ScoreContinuations(ctx, [][]int32{p.Tokens}, []int{p.From}, []model.Variant{nil}, nil)
+	if err != nil {
+		return 0, err
+	}
+	if out[0].Err != nil {
+		return 0, out[0].Err
+	}
+	return out[0].Windows[0].NLL, nil
+}
+
+func (r *cpuRuntime) Teach(ctx context.Context, p Passage, noise bool) ([]float64, error) {
+	t, err := r.model.Teach(ctx, [][]int32{p.Tokens}, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	if r.teachers[WindowKey(p.Tokens)] = t; !noise {
+		return nil, nil
+	}
+	return make([]float64, len(p.Tokens)-p.From), nil // no bit depends on the batches
+}
+
+func (r *cpuRuntime) KL(ctx context.Context, p Passage) ([]float64, error) {
+	t := r.teachers[WindowKey(p.Tokens)]
+	if t == nil {
+		return nil, errors.New("evaluator: the passage was not taught")
+	}
+	out, err := r.model.Score(ctx, [][]int32{p.Tokens}, t, []model.Variant{nil}, nil)
+	if err != nil {
+		return nil, err
+	}
+	if out[0].Err != nil {
+		return nil, out[0].Err
+	}
+	var kl []float64
+	for _, x := range out[0].KL[0][p.From-1:] {
+		kl = append(kl, float64(x))
+	}
+	return kl, nil
+}

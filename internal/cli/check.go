@@ -1,0 +1,270 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/paretopress/paretopress/evalworker/check"
+	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
+	questions "github.com/paretopress/paretopress/evalworker/task"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobs"
+	library "github.com/paretopress/paretopress/internal/llama"
+	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// checkFlags are the flags of check.
+type checkFlags struct {
+	teacher, prompts, text, task, context, evaluator string
+	maxTokens                                        int
+	verbose                                          bool
+}
+
+// longContext is the default of check's --context.
+const longContext = "4096"
+
+func (s *session) checkCommand() *cobra.Command {
+	var cf checkFlags
+	cmd := &cobra.Command{
+		Use:   "check (RUN | FILE… --teacher ORIGINAL)",
+		Short: "Find out whether a file answers as the original does",
+		Long: `Check sends 20 prompts through the chat template to the original and to the file, in llama.cpp where its
+libraries are found, and compares the answers: whether they end, how long they are, whether they repeat
+themselves, whether tool calls are valid JSON, and in how many places the file leaves the original's path. It
+names a broken template, a missing end token or a loop, with the prompt that shows it. It also measures the KL
+divergence at a short and a long context, beside the runtime's own noise.
+
+The file can be anybody's. The exit code is 1 if it has a fault, or answers worse than chance explains.`,
+		Example: `  paretopress check my-run
+  paretopress check model-Q4_K_M.gguf --teacher hf:owner/name --task builtin
+  paretopress check a.gguf b.gguf --teacher model.gguf --prompts mine.txt --verbose`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return usagef("%s takes a run, or files with --teacher; see %s --help", cmd.CommandPath(), cmd.CommandPath())
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error { return s.check(cmd.Context(), args, cf) },
+	}
+	f := cmd.Flags()
+	f.SortFlags = false
+	f.StringVar(&cf.teacher, "teacher", "", "the original: "+modelUsage+" (default: the model of the run)")
+	f.StringVar(&cf.prompts, "prompts", "", "file with a prompt on each line, or JSON lines with prompt or messages, and tools (default: 20 that come with the program)")
+	f.StringVar(&cf.task, "task", "", "also count the questions that flip: "+questions.Builtin+" for 120 easy ones, or a file as for eval")
+	f.IntVar(&cf.maxTokens, "max-tokens", 0, "longest answer of the original (default: 256, or 2048 for a model that reasons first)")
+	f.StringVar(&cf.text, "text", "", "text for the KL divergence, of which every fourth window counts (default: "+jobs.GeneralText+", the text that comes with the program)")
+	f.StringVar(&cf.context, "context", longContext, "the long context in tokens, such as 16k, as far as model and text allow; 0: none")
+	f.StringVar(&cf.evaluator, "evaluator", "", "what computes: llama (llama.cpp's libraries) or engine (the program's own) (default: llama if it is found)")
+	f.BoolVarP(&cf.verbose, "verbose", "v", false, "also print the answers")
+	s.llamaFlag(f)
+	s.cache.flag(f)
+	return cmd
+}
+
+// checkReport is the result of check.
+type checkReport struct {
+	Original string        `json:"original"`
+	Passed   bool          `json:"passed"` // all files have
+	Files    []checkedFile `json:"files"`
+}
+
+// checkedFile is the result for one file.
+type checkedFile struct {
+	Path string `json:"path"`
+	check.Result
+}
+
+// check checks files, or the files of a run.
+func (s *session) check(ctx context.Context, args []string, cf checkFlags) error {
+	run, files, err := s.checkedRun(args, cf.teacher != "")
+	if err != nil {
+		return err
+	}
+	if run != nil && cf.teacher == "" {
+		if err := missingModel(run.job); err != nil {
+			return err
+		}
+		cf.teacher = run.original()
+	}
+	r, err := s.checkFiles(ctx, files, cf)
+	if err != nil {
+		return err
+	}
+	if run != nil && cf.teacher == run.original() {
+		s.keepChecks(run.folder, r)
+	}
+	if s.json {
+		err = s.printJSON(r)
+	} else {
+		s.printCheck(r, cf.verbose)
+	}
+	if at := slices.IndexFunc(r.Files, func(f checkedFile) bool { return !f.Passed }); at >= 0 && err == nil {
+		err = fmt.Errorf("%s %s", r.Files[at].Path, r.Files[at].Verdict)
+	}
+	return err
+}
+
+// options returns what the flags ask for.
+func (cf checkFlags) options() (o check.Options, err error) {
+	if err := checkEvaluator(cf.evaluator); err != nil {
+		return o, err
+	}
+	if o.MaxTokens = cf.maxTokens; o.MaxTokens < 0 {
+		return o, usagef("--max-tokens: %d is negative", o.MaxTokens)
+	}
+	if cf.context != "0" {
+		if o.Context, err = jobs.ParseContext(cf.context); err != nil {
+			return o, usagef("--context: %w", err)
+		}
+	}
+	if o.Text = cf.text; cf.teacher != jobs.Builtin {
+		o.Text = cmp.Or(o.Text, jobs.GeneralText)
+	}
+	if o.Prompts, err = check.ReadPrompts(cf.prompts); err == nil && cf.task != "" {
+		o.Task, _, err = questions.Read(cf.task)
+	}
+	if err != nil {
+		return o, usageError{err}
+	}
+	return o, nil
+}
+
+// checkFiles compares files with their original, which answers once for all of them.
+func (s *session) checkFiles(ctx context.Context, paths []string, cf checkFlags) (checkReport, error) {
+	r := checkReport{Original: cf.teacher, Passed: true}
+	o, err := cf.options()
+	if err != nil {
+		return r, err
+	}
+	files := make([]*model.Checkpoint, len(paths))
+	for i, path := range paths {
+		if files[i], err = s.openAny(ctx, path); err != nil {
+			return r, err
+		}
+	}
+	ck, err := s.openAny(ctx, cf.teacher)
+	if err != nil {
+		return r, fmt.Errorf("--teacher: %w", err)
+	}
+	original, err := check.Prepare(ck, o)
+	if errors.Is(err, fault.ErrJob) {
+		return r, usageError{err}
+	} else if err != nil {
+		return r, fmt.Errorf("%s: %w", cf.teacher, err)
+	}
+	for i, file := range files {
+		if err := original.Fits(file); err != nil {
+			return r, usagef("%s and %s: %w", cf.teacher, paths[i], err)
+		}
+	}
+	rt, err := s.runtimeFor(ctx, cf.evaluator, ck, files)
+	if err != nil {
+		return r, err
+	}
+	defer rt.Close()
+	if have := evaluator.MachineMemory(); ck.FileBytes() > have {
+		s.say("note    the original has %s and this machine %s of memory, so it answers from the disk; its Q8_0 file as --teacher is faster", megabytes(ck.FileBytes()), megabytes(have))
+	}
+	p := s.newProgress()
+	defer p.close()
+	show := func(label string) payload.Reporter {
+		return func(now payload.Progress) { p.report(label, now.Unit, now.Done, now.Total, now.Note) }
+	}
+	if err := original.Run(ctx, rt, ck, show("original")); err != nil {
+		return r, fmt.Errorf("%s: %w", cf.teacher, err)
+	}
+	p.finish("original", "")
+	for i, file := range files {
+		label := "check"
+		if len(files) > 1 {
+			label = fmt.Sprint("check ", i+1)
+		}
+		result, err := original.Compare(ctx, file, show(label))
+		if err != nil {
+			return r, fmt.Errorf("%s: %w", paths[i], err)
+		}
+		p.finish(label, filepath.Base(paths[i]))
+		r.Files, r.Passed = append(r.Files, checkedFile{paths[i], result}), r.Passed && result.Passed
+	}
+	return r, nil
+}
+
+// runtimeFor returns the runtime of a name. Without a name it is llama.cpp, if its libraries are
+// found and all files are GGUF files, and the engine otherwise.
+func (s *session) runtimeFor(ctx context.Context, name string, original *model.Checkpoint, files []*model.Checkpoint) (evaluator.Runtime, error) {
+	listed := slices.ContainsFunc(append(files, original), func(ck *model.Checkpoint) bool { return ck.Config().Listed() })
+	folders := slices.ContainsFunc(files, func(ck *model.Checkpoint) bool { return ck.GGUFPath() == "" })
+	switch {
+	case name == evaluator.Engine && listed:
+		return nil, usagef("--evaluator: the engine does not know architecture %q", original.Config().Arch)
+	case name == llama.Name && folders:
+		return nil, usagef("--evaluator: llama.cpp runs GGUF files, not folders")
+	case name == evaluator.Engine, name == "" && folders && !listed:
+		return evaluator.EngineRuntime(s.options()), nil
+	}
+	rt, err := llama.NewRuntime(ctx, s.llamaOptions(), runtime.GOMAXPROCS(0))
+	if err == nil || ctx.Err() != nil || name != "" || listed || s.llama != "" || s.Getenv(library.Variable) != "" {
+		return rt, err
+	}
+	s.say("note    the engine answers, which is slower and says nothing about the runtime, since %s", oneLine(err))
+	return evaluator.EngineRuntime(s.options()), nil
+}
+
+// printCheck prints the result of check.
+func (s *session) printCheck(r checkReport, answers bool) {
+	for i, f := range r.Files {
+		if i > 0 {
+			s.printf("\n")
+		}
+		if answers {
+			s.printAnswers(f.Answers)
+		}
+		s.printf("%s (%s) %s\n", f.Path, megabytes(f.Bytes), f.Verdict)
+		for _, line := range f.Lines() {
+			s.printf("%-8s%s\n", line[0], line[1])
+		}
+	}
+	first := r.Files[0]
+	s.printf("\nby %s, with greedy answers", first.Runtime)
+	if !answers {
+		s.printf("; --verbose shows them")
+	}
+	s.printf("\n")
+	for _, note := range first.Notes {
+		s.printf("note    %s\n", note)
+	}
+}
+
+// printAnswers prints prompts with the answers of both models.
+func (s *session) printAnswers(all []check.Exchange) {
+	show := func(label, text string) {
+		s.printf("%-10s%s\n", label, strings.ReplaceAll(strings.ToValidUTF8(strings.TrimSpace(text), "\uFFFD"), "\n", "\n          "))
+	}
+	for _, e := range all {
+		show("prompt", e.Prompt)
+		if e.Original.Text == e.File.Text {
+			show("both", e.File.Text)
+		} else {
+			show("original", e.Original.Text)
+			show("file", e.File.Text)
+		}
+		s.printf("\n")
+	}
+}
+
+// exists reports whether there is anything at a path.
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}

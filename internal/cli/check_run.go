@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+
+	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/evalworker/results"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/report"
+)
+
+// checkedRun is a run whose files are checked.
+type checkedRun struct {
+	folder string
+	job    jobs.Run
+}
+
+// original returns the model that the run's files are to be close to.
+func (r checkedRun) original() string { return cmp.Or(r.job.Teacher, r.job.Model) }
+
+// checkedRun returns the files that the arguments of check name, and their run if they name one or
+// lie in its folder. Files of no run need a teacher.
+func (s *session) checkedRun(args []string, teacher bool) (run *checkedRun, files []string, err error) {
+	folder, notRun := s.findRun(args[0])
+	if notRun != nil {
+		if files = args; teacher {
+			return nil, files, nil
+		}
+		if folder, err = filepath.Abs(filepath.Dir(args[0])); err != nil {
+			return nil, nil, err
+		}
+	} else if len(args) > 1 {
+		return nil, nil, usagef("check takes one run, or several files")
+	}
+	job, err := jobs.ReadRun(folder)
+	switch {
+	case notRun == nil && err != nil:
+		return nil, nil, err
+	case notRun != nil && !exists(args[0]) && filepath.Ext(args[0]) != ".gguf":
+		return nil, nil, notRun
+	case notRun != nil && err != nil:
+		return nil, nil, usagef("--teacher: name the original of %s, such as hf:owner/name or a GGUF file in 16 bits", args[0])
+	case notRun != nil:
+		return &checkedRun{folder, job}, files, nil
+	}
+	f, err := front.Read(folder)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, file := range f.Files {
+		files = append(files, filepath.Join(folder, file.Path))
+	}
+	if len(files) == 0 {
+		return nil, nil, usagef("run %s writes no file: export a point, and check that with --teacher", args[0])
+	}
+	return &checkedRun{folder, job}, files, nil
+}
+
+// keepChecks puts the results for a run's own files into its report. The check has its result even if
+// that fails.
+func (s *session) keepChecks(folder string, r checkReport) {
+	f, err := front.Read(folder)
+	checks := map[string]report.Check{}
+	for _, file := range r.Files {
+		path, _ := filepath.Abs(file.Path) // a path that cannot be made absolute is none of the run's
+		at := slices.IndexFunc(f.Files, func(own front.File) bool { return filepath.Join(folder, own.Path) == path })
+		if at < 0 {
+			continue
+		}
+		checks[f.Files[at].ID] = report.Check{Passed: file.Passed, Verdict: file.Verdict, Runtime: file.Runtime, Lines: file.Lines()}
+	}
+	if err == nil && len(checks) > 0 {
+		err = results.AddChecks(folder, checks)
+	}
+	if err != nil {
+		s.say("warning the report lacks this check: %s", oneLine(err))
+	}
+}

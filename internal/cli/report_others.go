@@ -1,0 +1,117 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/paretopress/paretopress/evalworker/host"
+	"github.com/paretopress/paretopress/evalworker/score"
+	"github.com/paretopress/paretopress/internal/hub"
+	"github.com/paretopress/paretopress/objective"
+	"github.com/paretopress/paretopress/report"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// isModelFile reports whether an argument of report names a file to be measured, and not a run.
+func isModelFile(name string) bool {
+	return strings.EqualFold(filepath.Ext(name), ".gguf") || strings.HasPrefix(name, "hf:") || strings.Contains(name, "://") && hub.IsRef(hub.Find(name))
+}
+
+// otherNames returns the shortest names that tell some files apart: their last elements, or else what
+// was typed.
+func otherNames(refs []string) []string {
+	names := make([]string, len(refs))
+	for i, ref := range refs {
+		names[i] = filepath.Base(ref)
+		if slices.ContainsFunc(refs, func(other string) bool { return other != ref && filepath.Base(other) == names[i] }) {
+			names[i] = ref
+		}
+	}
+	return names
+}
+
+// addOthers measures files of a run's model as the run measures its own, and adds them to its page.
+// The run's files are measured first if it has stopped before that.
+func (s *session) addOthers(ctx context.Context, folder string, run *report.Run, refs []string) (others []report.Model, err error) {
+	if err := s.findModel(ctx, folder, ""); err != nil {
+		return nil, err
+	}
+	files := make([]string, len(refs))
+	for i, ref := range refs { // all of them before the first is measured
+		if _, files[i], err = s.fetchModel(ctx, ref); err != nil {
+			return nil, err
+		}
+	}
+	h := host.New(s.options())
+	defer func() { _ = h.Close() }() // opened for reading only
+	p := s.newProgress()
+	defer p.close()
+	measured := 0
+	measure := func(path, name string) (m report.Model, err error) {
+		measured++
+		label := fmt.Sprint("file ", measured)
+		res, err := score.Beside(ctx, h, folder, path, func(now payload.Progress) { p.report(label, now.Unit, now.Done, now.Total, name) })
+		if err != nil {
+			return m, fmt.Errorf("%s: %s", name, strings.Replace(oneLine(err), "--teacher: ", "it is no version of the run's model: ", 1))
+		}
+		p.finish(label, name)
+		m = report.Model{Bytes: res.FileBytes, Bits: 16 * float64(res.FileBytes) / float64(run.DenseBytes), PerToken: res.PerToken}
+		m.KL, m.NLL = *res.KL, res.NLL
+		return m, nil
+	}
+	for _, f := range run.Files {
+		if slices.ContainsFunc(run.Models, func(m report.Model) bool { return m.ID == f.ID && !m.Searched }) {
+			continue
+		}
+		m, err := measure(filepath.Join(folder, f.Path), f.Path)
+		if err != nil {
+			return nil, orInterrupted(ctx, err)
+		}
+		m.ID, m.Answer, m.Closeness = f.ID, true, objective.Closeness(m.KL.Value)
+		run.Models = append(slices.DeleteFunc(run.Models, func(m report.Model) bool { return m.Searched }), m) // scores of another text
+	}
+	for i, name := range otherNames(refs) {
+		m, err := measure(files[i], name)
+		if err != nil {
+			return nil, orInterrupted(ctx, err)
+		}
+		m.Name = name
+		others = append(others, run.AddOther(m))
+	}
+	return others, nil
+}
+
+// orInterrupted returns the error of a context that is done, and otherwise err.
+func orInterrupted(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return err
+}
+
+// printOthers prints other files beside the files of a run.
+func (s *session) printOthers(run report.Run, others []report.Model) {
+	var rows [][]string
+	add := func(name string, m report.Model) {
+		rows = append(rows, []string{name, megabytes(m.Bytes), withError(m.KL.Value, m.KL.Error), m.Closeness})
+	}
+	for _, f := range run.Files {
+		if at := slices.IndexFunc(run.Models, func(m report.Model) bool { return m.ID == f.ID && m.Kinds == nil }); at >= 0 {
+			add(fmt.Sprintf("%s (%s)", f.Path, f.ID), run.Models[at])
+		}
+	}
+	for _, m := range others {
+		add(m.Name, m)
+	}
+	table(s.Stdout, []string{"FILE", ">SIZE", ">KL", ""}, rows)
+	s.printf("KL in nats per token, of the weights alone, on the run's held-out text\n\n")
+	for _, m := range others {
+		if m.Worth != "" {
+			s.printf("%s is %s. %s\n", m.Name, m.Closeness, m.Worth)
+		}
+	}
+	s.printf("\n")
+}
