@@ -9,7 +9,7 @@ import (
 	"github.com/paretopress/paretopress/internal/obs/obstest"
 )
 
-// TestBFP compares with the format as it is defined, whose exponent is that of the largest weight.
+// TestBFP compares with the format as it is defined, with the largest weight's exponent.
 func TestBFP(t *testing.T) {
 	const rows, cols = 12, 70
 	w := obstest.Weights(rand.New(rand.NewPCG(39, 40)), rows*cols)
@@ -44,7 +44,7 @@ func TestBFP(t *testing.T) {
 			}
 		}
 		if level == "bfp-4b-g32" && clipped == 0 {
-			t.Errorf("%s: no group has another exponent than that of its largest weight", level)
+			t.Errorf("%s: every group has its largest weight's exponent", level)
 		}
 	}
 	if _, err := (BFP{}).Build([]float32{1, float32(math.Inf(1))}, 1, 2, nil); err == nil {

@@ -10,7 +10,7 @@ import (
 )
 
 // TestBitsAndBytes checks that every weight of nf4 and fp4 is the nearest number with the scale of
-// its block, and that the scales err less than those of bitsandbytes, the largest weights of the
+// its block, and that the scales err less than bitsandbytes' scales, the largest weights of the
 // blocks.
 func TestBitsAndBytes(t *testing.T) {
 	const rows, cols = 40, 96

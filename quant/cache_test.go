@@ -40,7 +40,7 @@ func keyCache(t *testing.T, name string, n int, peaks []float32) Cache {
 	return c
 }
 
-// TestCacheBlocks compares the rounding of cached keys and values with that of ggml.
+// TestCacheBlocks compares the rounding of cached keys and values with ggml's rounding.
 func TestCacheBlocks(t *testing.T) {
 	for name, block := range ggmlBlocks {
 		kind, ok := packed.ParseGGMLType(name)

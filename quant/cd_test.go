@@ -34,7 +34,7 @@ func dampedError(w, q, g []float32, rows, cols int) float64 {
 	return sum
 }
 
-// TestCDBeatsGPTQ compares the errors over some matrices. That of a single row can be larger, since
+// TestCDBeatsGPTQ compares the errors over some matrices. A single row's error can be larger, since
 // the descent does not begin with GPTQ's codes.
 func TestCDBeatsGPTQ(t *testing.T) {
 	const rows, cols, matrices = 5, 256, 3
@@ -67,8 +67,8 @@ func TestCDBeatsGPTQ(t *testing.T) {
 	}
 }
 
-// TestActOrder checks that the order of the inputs' size lowers GPTQ's error where they differ in it,
-// and that the descent goes on from there.
+// TestActOrder checks that the order of the inputs' size lowers GPTQ's error where they differ in
+// it, and that the descent goes on from there.
 func TestActOrder(t *testing.T) {
 	const rows, cols = 32, 256
 	r := rand.New(rand.NewPCG(23, 1))

@@ -31,4 +31,6 @@
 // squares of the inputs; gptq- feeds errors back, 8 weights at a time where a code stands for
 // several (iq3_s, …); cd- refines the others after that. Errors are measured on ggml's decoded
 // weights.
+//
+// The prefix grid- chooses nothing: it finds the grid that weights lie on already; see [OnGrid].
 package quant

@@ -84,16 +84,22 @@ func (q *blockQuantizer) rtn(w []float32) {
 	for row := range q.rows {
 		for first := 0; first < q.cols; first += q.size {
 			at := row*q.cols + first
-			for i, v := range w[at : at+q.size] {
-				q.x[i] = float64(v)
-			}
-			q.choose(&b, row, first)
-			for i, x := range q.x[:q.size] {
-				out.Codes[i] = q.form.code(b.affine[i/q.form.sub].place(x))
-			}
-			q.pack(q.data[at/q.size*bytes:], &out, &b)
+			q.rtnBlock(q.data[at/q.size*bytes:], w[at:at+q.size], row, first, &b, &out)
 		}
 	}
+}
+
+// rtnBlock writes to dst the block for the weights w, which start at column first of a row. b and
+// out are scratch space.
+func (q *blockQuantizer) rtnBlock(dst []byte, w []float32, row, first int, b *ggmlBlock, out *packed.GGMLBlock) {
+	for i, v := range w {
+		q.x[i] = float64(v)
+	}
+	q.choose(b, row, first)
+	for i, x := range q.x[:q.size] {
+		out.Codes[i] = q.form.code(b.affine[i/q.form.sub].place(x))
+	}
+	q.pack(dst, out, b)
 }
 
 // gptq rounds column by column with error feedback.

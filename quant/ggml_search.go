@@ -74,8 +74,8 @@ func (f *form) linear(x, v []float64) float64 {
 }
 
 // cuts is the number of positions that affineRange tries for each end of the range, and quickCuts
-// that of a coarser search. After coordinate descent the latter leaves the same errors within 0.3
-// %. Fewer scales without an offset do not: there they cost q5_0 and q6_K 1 to 3 %.
+// the number in a coarser search. After coordinate descent that search leaves the same errors
+// within 0.3 %. Fewer scales without an offset do not: there they cost q5_0 and q6_K 1 to 3 %.
 const (
 	cuts      = 7
 	quickCuts = 5

@@ -90,7 +90,7 @@ func weighted(w, q []float32, v []float64) float64 {
 	return sum
 }
 
-// heavy returns weights like those of modules: a few are many times larger than most.
+// heavy returns weights like a trained module's: a few are many times larger than most.
 func heavy(r *rand.Rand, n int) []float32 {
 	w := make([]float32, n)
 	for i := range w {

@@ -48,7 +48,7 @@ func TestOtherInputs(t *testing.T) {
 			shrunk += errorOf(c.level, less)
 			none += errorOf("rtn-3b-g64", nil)
 		}
-		t.Logf("%s, %d tokens: %.3f of the error with the plain Gram matrix, %.3f of that of rtn-3b-g64", c.level, c.tokens, shrunk/plain, shrunk/none)
+		t.Logf("%s, %d tokens: %.3f of the error with the plain Gram matrix, %.3f of the error of rtn-3b-g64", c.level, c.tokens, shrunk/plain, shrunk/none)
 		if shrunk > c.most*plain || shrunk > none {
 			t.Errorf("%s, %d tokens: error %.3g, with the plain Gram matrix %.3g, of rtn-3b-g64 %.3g", c.level, c.tokens, shrunk, plain, none)
 		}

@@ -88,7 +88,7 @@ func TestKMeansIsNearTheOptimum(t *testing.T) {
 }
 
 // TestKMeansOfFewNumbers: rows of few different numbers, or of many with gaps that are much larger
-// than all others, such as those of a model that was quantized before.
+// than all others, such as the rows of a model that was quantized before.
 func TestKMeansOfFewNumbers(t *testing.T) {
 	r := rand.New(rand.NewPCG(33, 34))
 	var m kmeans

@@ -13,8 +13,8 @@ import (
 //
 // T. Zhang and A. Shrivastava, LeanQuant: Accurate and Scalable Large Language Model Quantization
 // with Loss-error-aware Grid, arXiv 2407.10032. The authors weight the k-means by what the error of
-// a column costs after the best correction by others. Here the weights are those of [Squeeze], which
-// are better with columns in the order of their inputs: the ones that matter most have many others
+// a column costs after the best correction by others. Here it is weighted as in [Squeeze], which
+// is better with columns in the order of their inputs: the ones that matter most have many others
 // to correct them.
 type Lean struct{ bits int }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/paretopress/paretopress/internal/obs/obstest"
 )
 
-// TestLeanAbsorbsErrors: outputs are nearer to those of the weights than with codebooks alone.
+// TestLeanAbsorbsErrors: outputs are nearer to the dense outputs than with codebooks alone.
 func TestLeanAbsorbsErrors(t *testing.T) {
 	const rows, cols = 48, 160
 	r := rand.New(rand.NewPCG(43, 44))
@@ -20,8 +20,8 @@ func TestLeanAbsorbsErrors(t *testing.T) {
 	}
 }
 
-// TestLeanWithDiagonalHessian: there is nothing to absorb errors with, so that the level is that of
-// SqueezeLLM.
+// TestLeanWithDiagonalHessian: there is nothing to absorb errors with, so that the level equals
+// SqueezeLLM's.
 func TestLeanWithDiagonalHessian(t *testing.T) {
 	const rows, cols = 10, 96
 	gram := make([]float32, cols*cols)

@@ -344,7 +344,7 @@ func TestEveryVariantBuildsTheSame(t *testing.T) {
 		}
 		for i, p := range got.Parts() {
 			if !bytes.Equal(p.Data, want.Parts()[i].Data) {
-				t.Errorf("%s: %s differ from those of %s", variant, p.Name, kernel.Variants()[0])
+				t.Errorf("%s: %s differ from what %s gives", variant, p.Name, kernel.Variants()[0])
 			}
 		}
 	}

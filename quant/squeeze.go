@@ -13,16 +13,16 @@ import (
 	"github.com/paretopress/paretopress/internal/packed"
 )
 
-// Squeeze is a level of SqueezeLLM: each row has a codebook of 2^b numbers, found by k-means weighted
-// by the sensitivity of the weights, and a small share of the weights may be outliers that keep 16
-// bits.
+// Squeeze is a level of SqueezeLLM: each row has a codebook of 2^b numbers, found by k-means
+// weighted by the sensitivity of the weights, and a small share of the weights may be outliers that
+// keep 16 bits.
 //
 // The authors measure sensitivity by the Fisher information, squared gradients of the loss. For a
-// linear module that is about the mean square of what comes back to the output times that of the
-// input (J. Martens and R. Grosse, arXiv 1503.05671). Within a row the first is the same for all
-// weights, so that the mean squares of the inputs are enough. In place of the authors' two kinds of
-// outliers, the most sensitive weights and the largest, the k-means is trimmed: it leaves out the
-// largest weights by that measure, and then those with the largest errors.
+// linear module that is about the mean square of what comes back to the output times the mean
+// square of the input (J. Martens and R. Grosse, arXiv 1503.05671). Within a row the first is the
+// same for all weights, so that the mean squares of the inputs are enough. In place of the authors'
+// two kinds of outliers, the most sensitive weights and the largest, the k-means is trimmed: it
+// leaves out the largest weights by that measure, and then those with the largest errors.
 //
 // The codebook of a row costs more the shorter the row is: at 3 bits, half a bit a weight in rows
 // of 256 and 0.03 bits in rows of 4096.
@@ -78,8 +78,8 @@ func (s Squeeze) Bytes(rows, cols int) int64 {
 }
 
 // Build quantizes w (rows x cols, row-major), which it does not change. f is the factor of the
-// module's Hessian. It returns an error if the shape does not fit, a weight is not finite or does not
-// fit in binary16, or f is missing or of another width.
+// module's Hessian. It returns an error if the shape does not fit, a weight is not finite or does
+// not fit in binary16, or f is missing or of another width.
 func (s Squeeze) Build(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix, error) {
 	q, err := newClustering(s.bits, w, rows, cols, f)
 	if err == nil {
