@@ -80,9 +80,10 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 			builder.Condition(grams)
 		}
 		note := func(what string) { p := progress; p.Note = what; report(p) }
+		mtp := s.Config().MTP()
 		for _, m := range s.Config().Matrices() {
-			if block == s.Config().Layers && m.Block < 0 {
-				grams = append(grams, evaluator.Gram{Modules: []string{m.Name}}) // looked up: no inputs
+			if block == s.Config().Layers && m.Block < 0 || block == m.Block && mtp[m.Name] && build.Squares == nil {
+				grams = append(grams, evaluator.Gram{Modules: []string{m.Name}}) // looked up or not reached: no inputs
 			}
 		}
 		if err := visit(ctx, grams, note); err != nil {

@@ -15,11 +15,16 @@ import (
 
 // ggufUnits adds the matrices of a model to a space. Their levels are the ggml types that fit the
 // length of their rows, with their size in a GGUF file. If types have the same size, only the one
-// that the job lists first is used.
-func ggufUnits(s *search.Space, c model.Config, job jobs.Run, sizes *export.GGUFSizes) error {
+// that the job lists first is used. fixed has the matrices with one level, whatever the job lists.
+func ggufUnits(s *search.Space, c model.Config, job jobs.Run, sizes *export.GGUFSizes, fixed map[string]search.Choice) error {
 	s.FixedBytes, s.Loose = sizes.Fixed, true
 	for _, m := range c.Matrices() {
 		u := search.Unit{Name: m.Name, Params: int64(m.Rows) * int64(m.Cols)}
+		if l, ok := fixed[m.Name]; ok {
+			u.Levels = []search.Choice{l}
+			s.Units = append(s.Units, u)
+			continue
+		}
 		var unfit error
 		for _, name := range job.Types {
 			t, ok := packed.ParseGGMLType(name)

@@ -22,10 +22,31 @@ import (
 // Of returns the space that a job searches on a model, and the target of the search: the job's
 // target minus the bytes that healing will store beside the levels. Errors of the job are
 // [fault.ErrJob].
+//
+// In a deployable space, a matrix that lies on a grid has that grid as its largest level, and a
+// head for multi-token prediction has one level. To find grids, Of reads a few rows of every
+// matrix.
 func Of(ck *model.Checkpoint, job jobs.Run) (*search.Space, search.Target, error) {
+	return OfRun(ck, job, "")
+}
+
+// OfRun is [Of] for a run that began with the space of a digest; empty: it has not begun. A run of
+// a version that knew no grids keeps its space.
+func OfRun(ck *model.Checkpoint, job jobs.Run, digest string) (*search.Space, search.Target, error) {
 	sizes, err := SizesOf(ck, job)
 	if err != nil {
 		return nil, search.Target{}, fault.Mark(fault.ErrJob, err)
+	}
+	if sizes.GGUF != nil {
+		sizes.mtp = mtpLevels(ck.Config(), sizes.GGUF)
+	}
+	if digest != "" {
+		if s, target, err := Build(ck.Config(), job, sizes); err == nil && s.Digest() == digest {
+			return s, target, nil
+		}
+	}
+	if sizes.grids, err = findGrids(ck, job, sizes); err != nil {
+		return nil, search.Target{}, err
 	}
 	return Build(ck.Config(), job, sizes)
 }
@@ -37,6 +58,9 @@ type Sizes struct {
 	HF      *export.HFSizes
 	Beside  int64
 	Dropped map[string]int64 // by how many bytes a GGUF file grows beside its matrices without a sub-block
+
+	grids map[string]search.Choice // by unit, the level that keeps the grid that it lies on
+	mtp   map[string]search.Choice // by unit, the one level of a head for multi-token prediction
 }
 
 // SizesOf returns the sizes that the space of a job on a model needs.
@@ -96,6 +120,7 @@ func build(c model.Config, job jobs.Run, sizes Sizes) (*search.Space, search.Tar
 	if err := addUnits(s, c, job, target, sizes); err != nil {
 		return nil, target, err
 	}
+	keepGrids(s, sizes.grids)
 	if job.Space == jobs.SpaceJoint {
 		enclose(s, c, sizes.Dropped)
 	}
@@ -105,6 +130,9 @@ func build(c model.Config, job jobs.Run, sizes Sizes) (*search.Space, search.Tar
 	}
 	if target, err = searchTarget(s, target, sizes.Beside); err != nil {
 		return nil, target, err
+	}
+	if len(sizes.grids) > 0 {
+		target = withinGrids(s, target)
 	}
 	if err := s.CheckTarget(target); err != nil {
 		return nil, target, fmt.Errorf("--target: %w", err)
@@ -123,7 +151,7 @@ func addUnits(s *search.Space, c model.Config, job jobs.Run, target search.Targe
 	case jobs.SpaceQuant, jobs.SpaceJoint:
 		switch {
 		case sizes.GGUF != nil:
-			return ggufUnits(s, c, job, sizes.GGUF)
+			return ggufUnits(s, c, job, sizes.GGUF, sizes.mtp)
 		case sizes.HF != nil:
 			return hfUnits(s, c, job, sizes.HF)
 		}

@@ -24,7 +24,11 @@ const CalibrationVersion = "dense/1"
 // the levels that may come from its bank, by module. whole says that all of them are built first.
 func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string][]level.Level, err error) {
 	ck := o.Slot.Checkpoint
-	s, target, err := space.Of(ck, o.Job)
+	before, err := rundir.ReadPrepared(folder)
+	if err != nil {
+		return nil, nil, err
+	}
+	s, target, err := space.OfRun(ck, o.Job, cmp.Or(before, new(rundir.Prepared)).Space)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -40,10 +44,6 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 		p.Target = target.String()
 	}
 	need, all := space.InBank(s, r.Levels, o.Job)
-	before, err := rundir.ReadPrepared(folder)
-	if err != nil {
-		return nil, nil, err
-	}
 	if len(need) > 0 || o.Job.NeedsCosts() { // whose costs lie in the bank
 		var middle [][]byte
 		if levels := builder.PrecedingLevels(o.Job, need, ck.Config()); levels != nil {

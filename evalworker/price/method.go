@@ -40,7 +40,7 @@ func canSample(r *rundir.Run, gradients bool) bool {
 		for _, l := range r.Levels[i] {
 			// Without error feedback levels are quick to build, and the errors of their rows have
 			// more in common than samples can tell.
-			feedback := l.Needs() == level.Gram || model.IsEmbedding(u.Name) || !gradients
+			feedback := l.Needs() == level.Gram || l.OnGrid() || model.IsEmbedding(u.Name) || !gradients
 			if !l.Dense() && (!l.ByRows() || !feedback || l.Narrower() || l.RoundsInputs()) {
 				return false
 			}

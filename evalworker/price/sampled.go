@@ -74,10 +74,13 @@ func pricings(r *rundir.Run) map[string]pricing {
 }
 
 // nearestBits returns the level of a unit, dense ones apart, whose size is nearest to a number of
-// bits a weight.
+// bits a weight. A grid that the unit lies on costs nothing, so no other price follows from it.
 func nearestBits(u search.Unit, levels []level.Level, bits float64) (nearest level.Level) {
 	off := math.Inf(1)
 	for i, l := range levels {
+		if l.OnGrid() && len(levels) > 1 {
+			continue
+		}
 		if d := math.Abs(8*float64(u.Levels[i].Bytes)/float64(u.Params) - bits); d < off && !l.Dense() {
 			nearest, off = l, d
 		}

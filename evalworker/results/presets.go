@@ -65,14 +65,20 @@ type presetLevels struct {
 // levels cannot be had: the bank of a run that built all levels of its space at its beginning gets
 // no others.
 func presets(r *rundir.Run, c model.Config, sizes export.GGUFSizes) (list []presetLevels) {
+	mtp := c.MTP()
 	for _, p := range export.Presets(c) {
 		n := presetLevels{p.Name, map[string]search.Choice{}, sizes.Fixed}
 		for _, m := range c.Matrices() {
+			at := slices.IndexFunc(r.Space.Units, func(u search.Unit) bool { return u.Name == m.Name })
+			if at >= 0 && mtp[m.Name] { // as in the run's own files, or a preset could win by starving it
+				l := r.Space.Units[at].Levels[0]
+				n.levels[m.Name], n.bytes = l, n.bytes+l.Bytes
+				continue
+			}
 			l, err := space.GGUFLevel(r.Job, m, p.Types[m.Name])
 			if err != nil || l.Fits(m.Rows, m.Cols) != nil {
 				break
 			}
-			at := slices.IndexFunc(r.Space.Units, func(u search.Unit) bool { return u.Name == m.Name })
 			if at < 0 || !r.Prepared.OnDemand() && l.Stored() && r.Space.Units[at].Level(l.String()) < 0 {
 				break
 			}

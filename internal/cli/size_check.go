@@ -23,6 +23,7 @@ func checkSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on 
 			on.note("note    the model is quantized already, to %.1f bits per weight, and KL is measured from it as it is: start from the original in 16 bits if you can", bits)
 		}()
 	}
+	on.noteKept(ck.Config(), searched)
 	largest := searched.Bytes(make(search.Candidate, len(searched.Units)))
 	if job.Memory != "" {
 		on.files = largest

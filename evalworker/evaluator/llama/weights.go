@@ -69,11 +69,14 @@ func (m *Model) contents(v model.Variant) (map[string]content, error) {
 	if _, err := m.config.Narrowed(v); err != nil {
 		return nil, err
 	}
-	out := map[string]content{}
+	out, mtp := map[string]content{}, m.config.MTP()
 	for _, name := range slices.Sorted(maps.Keys(v)) {
 		l := v[name]
 		if name == model.CacheKeys || name == model.CacheValues {
 			continue // see [Model.keep]
+		}
+		if mtp[name] { // no score depends on it
+			continue
 		}
 		if l.Inputs != nil {
 			return nil, fault.Mark(fault.ErrCandidate, fmt.Errorf("%s is at level %s, which rounds activations: only the evaluator engine does that", name, l.Name))

@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/search"
+	"github.com/paretopress/paretopress/space"
+)
+
+// noteKept says which matrices of a model lie on a grid, and what becomes of its head for
+// multi-token prediction.
+func (l *sizeCheck) noteKept(c model.Config, searched *search.Space) {
+	if on, all := space.OnGrids(searched); on.Matrices > 0 {
+		size := searched.Bytes(make(search.Candidate, len(searched.Units)))
+		l.note("grid    %d of %d matrices lie on the grid of %s, as after quantization-aware training; they keep it where the size allows, all of them from %s on",
+			on.Matrices, all, strings.Join(on.Forms, " or "), atLeast(size))
+	}
+	if head := space.MTP(searched, c); head.Matrices > 0 {
+		how := "as it is"
+		if at := slices.IndexFunc(head.Forms, func(form string) bool { return form != search.LevelDense }); at >= 0 {
+			how = "in " + head.Forms[at]
+		}
+		l.note("mtp     the head for multi-token prediction is kept %s, %s of the file, since no text shows what fewer bits would cost it", how, megabytes(head.Bytes))
+	}
+}
+
+// atLeast returns a size as people write it, rounded up, so that --size takes it as it is printed.
+func atLeast(bytes int64) string {
+	step := int64(1e7)
+	switch {
+	case bytes < 1e6:
+		step = 1e2
+	case bytes < 1e9:
+		step = 1e4
+	}
+	return megabytes((bytes + step - 1) / step * step)
+}
