@@ -307,7 +307,7 @@ func (a *attention) projectGrad(g *backward, step int, x []float32, group int, r
 }
 
 // gradients returns the gradients of the outputs of the modules that read the residual stream. It
-// joins those of a row block if one module computes them.
+// joins them for a row block if one module computes them.
 func (a *attention) gradients(t *attentionBackward, r rowBlock) []*operand {
 	switch {
 	case a.fused:

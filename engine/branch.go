@@ -14,7 +14,7 @@ type branch struct {
 	block   int
 	sub     model.Sub
 	norm    norm
-	modules []*linear // in forward order; the output is that of the last
+	modules []*linear // in forward order; the last one computes the output
 	after   *norm     // of the output, before it is added; nil: none
 	mixer   mixer
 }
@@ -34,7 +34,8 @@ type mixer interface {
 	// kept returns the widths of the activations that forward can leave to backward.
 	kept(m *Model, w model.Width) []int
 	// backward propagates the gradient g.out of the last module's output back to g.next, through the
-	// norm, and passes those of the parameters to the sink. x is the residual stream before the branch.
+	// norm, and passes the parameters' gradients to the sink. x is the residual stream before the
+	// branch.
 	backward(g *backward, step int, x []float32) error
 }
 

@@ -32,9 +32,9 @@ func (g Gram) Squares() []float64 {
 // Calibrate runs windows through the dense model a block at a time and calls visit with the Grams
 // of each block from ≤ block < to, in order. Block Config.Layers is the head, which has one Gram.
 //
-// The states that a block gives to the next one are the dense model's, or, if through is not nil,
-// those of the variant that it returns for the block, which may replace the block's own parts only.
-// It is called after visit, and also for blocks before from.
+// The states that a block gives to the next one come from the dense model or, if through is not nil,
+// from the variant that through returns for the block, which may replace the block's own parts only.
+// through is called after visit, and also for blocks before from.
 //
 // The sums are float32 in both numerics, over the positions of the windows in order. Exact numerics
 // use a chain of FMAs of float32 inputs, fast numerics the inputs rounded to bfloat16. Besides the

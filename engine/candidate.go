@@ -35,7 +35,7 @@ type cache struct{ keys, values model.Rounding } // of heads; nil: not rounded
 type queryRounding interface{ RoundQueries(x []float32) }
 
 // plan returns the plan of a candidate. It fails if the model lacks a unit, or if weights have a
-// shape other than that of a narrower sub-block: see Config.Narrowed.
+// shape that does not belong to a narrower sub-block: see Config.Narrowed.
 func (m *Model) plan(c model.Variant) (plan, error) {
 	shape, err := m.config.Narrowed(c)
 	if err != nil {

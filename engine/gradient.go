@@ -23,7 +23,7 @@ type Loss struct {
 	Teacher     *Teacher
 	Temperature float64 // T; 0 means 1
 	Mix         float64 // weight of the NLL if there is a teacher, 0 to 1
-	// Counted selects the tokens whose prediction counts, for instance those of an answer: one bool
+	// Counted selects the tokens whose prediction counts, for instance an answer's tokens: one bool
 	// for each token of each window. The first token of a window has no prediction, so its value is
 	// ignored. nil: all.
 	Counted [][]bool
@@ -87,7 +87,7 @@ type backward struct {
 // Gradient runs a candidate over windows, forward and backward, and passes the gradient of the loss
 // with respect to each parameter selected by want (nil: all) to sink, from the head to the
 // embeddings. Matrices have the names of candidates' units ("model.layers.0.mlp.up_proj",
-// "model.embed_tokens", "lm_head"), vectors those of their tensors
+// "model.embed_tokens", "lm_head"), vectors have the names of their tensors
 // ("model.layers.0.input_layernorm.weight", "model.layers.0.self_attn.q_proj.bias"). Tied
 // embeddings have one gradient, the sum over both uses, which comes last. Dropped modules, and
 // modules in dropped sub-blocks, have none.

@@ -252,7 +252,7 @@ func weightedSquares(x []float32, w []float64) float64 {
 	return sums[0] + sums[1] + sums[2] + sums[3]
 }
 
-// changes goes through the vocabulary a tile at a time, whose gradients are those of its logits.
+// changes goes through the vocabulary a tile at a time, with the gradients of the tile's logits.
 func (h *headBackward) changes(m *Model, base model.Weights, levels []model.Weights, out []Change) {
 	segments := h.g.segments(h.position)
 	vocab, _ := base.Shape()

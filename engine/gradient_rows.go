@@ -17,7 +17,7 @@ type RowChange struct {
 
 // RowChanges is like [Product.Changes] for the rows of the matrix at the given ascending indices,
 // and keeps them apart. base and levels have only these rows, and no level rounds inputs. It takes
-// the time of as many rows of a gradient; rows of embeddings and head also that of the logits
+// the time of as many rows of a gradient; rows of embeddings and head also need the logits
 // around them.
 func (p *Product) RowChanges(rows []int, base model.Weights, levels []model.Weights) ([]RowChange, error) {
 	of, ok := p.of.(rowSegmented)

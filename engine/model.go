@@ -66,7 +66,7 @@ type linear struct {
 	bias       []float32     // nil: none
 }
 
-// positions are embeddings of positions, which are added to those of tokens.
+// positions are embeddings of positions, which are added to the embeddings of tokens.
 type positions struct {
 	name string
 	data []float32 // [MaxPositions x Hidden]
@@ -123,7 +123,7 @@ func Load(ck *model.Checkpoint, o Options) (*Model, error) {
 	return m, nil
 }
 
-// Reload replaces the weights by those of another checkpoint with the same configuration. Threads
+// Reload takes the weights of another checkpoint with the same configuration. Threads
 // and memory are reused, so a training that changes every weight needs no new model for each step.
 // After an error the model can only be closed.
 func (m *Model) Reload(ck *model.Checkpoint) error {

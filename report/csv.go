@@ -8,7 +8,7 @@ import (
 	"github.com/paretopress/paretopress/objective"
 )
 
-// WriteCSV writes all evaluations of runs as comma-separated values with a header: those of the
+// WriteCSV writes all evaluations of runs as comma-separated values with a header: trials of the
 // search in its order, then the models of the report. Scores are in nats per token; what was not
 // measured is empty.
 func WriteCSV(w io.Writer, runs []Run) error {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/paretopress/paretopress/evalworker/drafts"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -23,6 +24,7 @@ type Options struct {
 	Text      string    // for the KL divergence, as a job names it; empty: the builtin model's text
 	Context   int       // the long context in tokens, as far as model and text allow; 0: none
 	Task      task.Task // nil: none
+	Drafter   Drafter   // for models with a head for multi-token prediction; nil: heads are not checked
 }
 
 // Default limits of answers in tokens.
@@ -50,7 +52,8 @@ type Original struct {
 	passages passages
 	noise    noise
 	choices  task.Tokens
-	chosen   []int // answers to the task
+	chosen   []int              // answers to the task
+	accepted *drafts.Acceptance // nil: there is no head, or it cannot be measured
 }
 
 // Prepare reads the prompts and the text as a model does, without running it. Errors of the input
@@ -123,6 +126,9 @@ func (m *Original) Fits(file *model.Checkpoint) error {
 // same runtime.
 func (m *Original) Run(ctx context.Context, rt evaluator.Runtime, ck *model.Checkpoint, report payload.Reporter) error {
 	m.runtime = rt
+	if err := m.measureHead(ctx, ck, report); err != nil {
+		return err
+	}
 	report(payload.Progress{Note: "loading"})
 	ends, err := rt.Load(ctx, ck)
 	if err != nil {
@@ -158,7 +164,7 @@ func (m *Original) Run(ctx context.Context, rt evaluator.Runtime, ck *model.Chec
 // Compare loads a file in place of the model before and compares it with the original, which must
 // have been run.
 func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report payload.Reporter) (Result, error) {
-	r := Result{Runtime: m.runtime.String(), Bytes: file.FileBytes(), Chat: m.chat, Notes: m.notes, Problems: []Problem{}}
+	r := Result{Runtime: m.runtime.String(), Bytes: file.FileBytes(), Chat: m.chat, Notes: slices.Clone(m.notes), Problems: []Problem{}}
 	if err := m.Fits(file); err != nil {
 		return r, err
 	}
@@ -202,6 +208,9 @@ func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report p
 		}
 		flips := m.options.Task.Flips(m.chosen, chosen)
 		r.Task = &flips
+	}
+	if err := m.compareHead(ctx, file, &r, report); err != nil {
+		return r, err
 	}
 	r.judge()
 	r.Short, r.Long, err = m.passages.compare(ctx, m.runtime, m.noise, counter(report, "tokens", m.passages.tokens(), "reading a text"))

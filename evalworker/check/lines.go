@@ -30,7 +30,7 @@ func (r Result) Lines() (lines [][2]string) {
 		add("task", "%v; the original has %d right, chance %.0f", t, t.Original, t.Chance*float64(t.Questions))
 	}
 	if d := r.Drafts; d != nil {
-		add("drafts", "%s accepted (original: %s)", d.File.text(), d.Original.text())
+		add("drafts", "%s", d.text())
 	}
 	if d := r.Short; d != nil {
 		add("kl", "%s at %d tokens of context: %s%s", d.KL.Text(4), d.Context, d.Words, d.noiseText())

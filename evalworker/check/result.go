@@ -67,19 +67,21 @@ type Problem struct {
 	Text   string `json:"text"`   // what is wrong
 }
 
-// Kinds of problems. The first three are faults of the file, the others flaws of single answers that
+// Kinds of problems. The first four are faults of the file, the others flaws of single answers that
 // the original's answer does not have.
 const (
 	KindTemplate  = "template"
 	KindTokenizer = "tokenizer"
 	KindEndToken  = "end-token"
+	KindDraftHead = "draft-head"
 	KindLoop      = "loop"
 	KindNoEnd     = "no-end"
 	KindToolCall  = "tool-call"
 )
 
 // faults names the faults of a file by their kinds.
-var faults = map[string]string{KindTemplate: "a broken chat template", KindTokenizer: "another tokenizer", KindEndToken: "a missing end token"}
+var faults = map[string]string{KindTemplate: "a broken chat template", KindTokenizer: "another tokenizer", KindEndToken: "a missing end token",
+	KindDraftHead: "a damaged head for multi-token prediction"}
 
 // add counts an answer.
 func (t *Tally) add(a Answer) {

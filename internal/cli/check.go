@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/paretopress/paretopress/evalworker/check"
+	"github.com/paretopress/paretopress/evalworker/drafts"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	questions "github.com/paretopress/paretopress/evalworker/task"
@@ -157,6 +158,10 @@ func (s *session) checkFiles(ctx context.Context, paths []string, cf checkFlags)
 	if err != nil {
 		return r, fmt.Errorf("--teacher: %w", err)
 	}
+	server := drafts.Options{Folder: s.llamaFolder(), Getenv: s.Getenv}
+	o.Drafter = func(ctx context.Context, path string, prompts [][]int32, tokens int) (drafts.Acceptance, error) {
+		return drafts.Measure(ctx, server, path, prompts, tokens)
+	}
 	original, err := check.Prepare(ck, o)
 	if errors.Is(err, fault.ErrJob) {
 		return r, usageError{err}
@@ -235,14 +240,19 @@ func (s *session) printCheck(r checkReport, answers bool) {
 			s.printf("%-8s%s\n", line[0], line[1])
 		}
 	}
-	first := r.Files[0]
-	s.printf("\nby %s, with greedy answers", first.Runtime)
+	s.printf("\nby %s, with greedy answers", r.Files[0].Runtime)
 	if !answers {
 		s.printf("; --verbose shows them")
 	}
 	s.printf("\n")
-	for _, note := range first.Notes {
-		s.printf("note    %s\n", note)
+	var said []string
+	for _, f := range r.Files {
+		for _, note := range f.Notes {
+			if !slices.Contains(said, note) { // most are about the original
+				s.printf("note    %s\n", note)
+				said = append(said, note)
+			}
+		}
 	}
 }
 

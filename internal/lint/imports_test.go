@@ -19,8 +19,8 @@ const module = "github.com/paretopress/paretopress"
 // Every package must be listed: adding one means deciding what it may import.
 var arrows = map[string][]string{
 	"cmd/paretopress":                  {"internal/cli", "internal/machine"},
-	"evalworker/check":                 {"evalworker/corpus", "evalworker/evaluator", "evalworker/task", "internal/fault", "internal/plaintext", "model", "model/tokenizer", "objective", "workflows/payload"},
-	"internal/cli":                     {"evalworker/check", "evalworker/host", "evalworker/task", "internal/fault", "internal/codec", "internal/metrics", "internal/store", "evalworker/evaluator", "evalworker/evaluator/llama", "internal/llama", "evalworker/speed", "internal/jobs", "internal/machine", "workflows", "evalworker", "internal/devserver", "internal/devserver/lease", "bank", "level", "model", "search", "space", "internal/durable", "internal/hub", "internal/kernel", "evalworker/training", "objective", "report", "workflows/payload", "internal/workpool", "internal/plaintext", "internal/jobdir", "evalworker/forecast", "evalworker/front", "evalworker/inputs", "evalworker/price", "evalworker/remote", "evalworker/results", "evalworker/rundir", "evalworker/score", "export"},
+	"evalworker/check":                 {"evalworker/drafts", "evalworker/corpus", "evalworker/evaluator", "evalworker/task", "internal/fault", "internal/plaintext", "model", "model/tokenizer", "objective", "workflows/payload"},
+	"internal/cli":                     {"evalworker/drafts", "evalworker/check", "evalworker/host", "evalworker/task", "internal/fault", "internal/codec", "internal/metrics", "internal/store", "evalworker/evaluator", "evalworker/evaluator/llama", "internal/llama", "evalworker/speed", "internal/jobs", "internal/machine", "workflows", "evalworker", "internal/devserver", "internal/devserver/lease", "bank", "level", "model", "search", "space", "internal/durable", "internal/hub", "internal/kernel", "evalworker/training", "objective", "report", "workflows/payload", "internal/workpool", "internal/plaintext", "internal/jobdir", "evalworker/forecast", "evalworker/front", "evalworker/inputs", "evalworker/price", "evalworker/remote", "evalworker/results", "evalworker/rundir", "evalworker/score", "export"},
 	"internal/generaltext":             {},
 	"evalworker":                       {"bank", "evalworker/builder", "evalworker/corpus", "evalworker/evaluator", "evalworker/forecast", "evalworker/front", "evalworker/host", "evalworker/inputs", "evalworker/price", "evalworker/remote", "evalworker/results", "evalworker/rundir", "evalworker/score", "evalworker/speed", "evalworker/survey", "evalworker/task", "evalworker/training", "evalworker/writer", "export", "internal/durable", "internal/fault", "internal/hub", "internal/jobdir", "internal/jobs", "internal/store", "level", "model", "model/tokenizer", "objective", "report", "search", "space", "workflows", "workflows/payload"},
 	"space":                            {"export", "level", "model", "nas", "search", "sparseft", "internal/fault", "internal/jobs", "internal/packed"},
@@ -37,6 +37,7 @@ var arrows = map[string][]string{
 	"evalworker/evaluator/llama":       {"evalworker/evaluator", "export", "internal/fault", "internal/float16", "internal/llama", "internal/packed", "model"},
 	"evalworker/selftext":              {"evalworker/corpus", "evalworker/evaluator", "internal/durable", "internal/fault", "model/tokenizer"},
 	"evalworker/task":                  {"objective", "internal/plaintext", "internal/fault"},
+	"evalworker/drafts":                {"internal/llama", "model"},
 	"internal/chat":                    {},
 	"evalworker/corpus":                {"internal/generaltext", "internal/chat", "internal/ordered", "internal/jobs", "model", "model/tokenizer", "internal/builtin", "internal/fault", "internal/plaintext"},
 	"workflows":                        {"objective", "workflows/payload"},
@@ -105,9 +106,10 @@ var arrows = map[string][]string{
 var tests = map[string][]string{
 	"cmd/paretopress":            {"internal/store/storetest", "internal/durable", "internal/modeltest"},
 	"internal/store":             {"internal/store/storetest"},
-	"internal/cli":               {"internal/store/storetest", "internal/llama/llamatest", "internal/builtin", "internal/hub/hubtest", "internal/fault", "internal/modeltest"},
+	"internal/cli":               {"evalworker/drafts", "internal/store/storetest", "internal/llama/llamatest", "internal/builtin", "internal/hub/hubtest", "internal/fault", "internal/modeltest"},
 	"evalworker/evaluator":       {"internal/modeltest"},
 	"evalworker/corpus":          {"internal/modeltest"},
+	"evalworker/drafts":          {"internal/modeltest"},
 	"evalworker/builder":         {"internal/modeltest"},
 	"evalworker/speed":           {"internal/modeltest"},
 	"evalworker/writer":          {"internal/modeltest"},

@@ -47,7 +47,7 @@ type expertOutputs struct {
 	squares []float32 // squared norms of the rows
 }
 
-// addTo adds the norms to those of earlier tokens.
+// addTo adds the norms to the sums over earlier tokens.
 func (o expertOutputs) addTo(all *[]Contribution) {
 	if o.squares == nil {
 		return

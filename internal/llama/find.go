@@ -66,7 +66,7 @@ func within(dirs []string) []string {
 	return found
 }
 
-// places lists the folders to search: that of llama-cli and the ones that package managers use.
+// places lists the folders to search: the folder of llama-cli and the ones that package managers use.
 func places(getenv func(string) string) []string {
 	var dirs []string
 	for _, tool := range []string{"llama-cli", "llama-server"} {

@@ -60,7 +60,7 @@ func (s *Server) observe(a WatchArgs) error {
 	})
 }
 
-// routed returns the rows of the inputs that each of n experts reads; with n = 1 those of all of them.
+// routed returns the rows of the inputs that each of n experts reads; with n = 1 all rows.
 // A matrix that is no stack of experts reads all.
 func routed(product tensor, n int) [][]int32 {
 	rows := make([][]int32, n)

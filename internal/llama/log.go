@@ -11,7 +11,7 @@ import (
 	"github.com/ebitengine/purego"
 )
 
-// errorLevel is that of ggml's log.
+// errorLevel is the level of errors in ggml's log.
 const errorLevel = 4
 
 // log holds what llama.cpp has logged as errors since the last call of said.

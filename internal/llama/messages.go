@@ -113,7 +113,7 @@ type Inputs struct {
 	Names  []string // in the order in which the model uses them
 	Cols   int
 	Tokens []int // positions, for each expert
-	Reads  []int // the same, also where the sums are those of all experts together; nil: there is one
+	Reads  []int // as Tokens, even if all experts share one sum; nil: there is one
 }
 
 // SumsArgs take numbers out of the sums.

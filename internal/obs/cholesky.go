@@ -117,7 +117,7 @@ func packRows(dst, src []float64, ld, rows, k int) {
 	}
 }
 
-// subtract does the same as kernel.SubMatMul64 for only the first width columns of C; the others
+// subtract is kernel.SubMatMul64 for only the first width columns of C; the others
 // are not written.
 func subtract(c []float64, ldc int, a []float64, lda, m int, b []float64, k, width int) {
 	if width == width64 {

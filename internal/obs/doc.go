@@ -17,5 +17,5 @@
 //
 // B. Hassibi and D. Stork, Second order derivatives for network pruning: Optimal Brain Surgeon,
 // 1992; E. Frantar and D. Alistarh, Optimal Brain Compression, arXiv 2208.11580; the column order
-// and the Cholesky form are those of GPTQ, arXiv 2210.17323, and SparseGPT, arXiv 2301.00774.
+// and the Cholesky form come from GPTQ, arXiv 2210.17323, and SparseGPT, arXiv 2301.00774.
 package obs

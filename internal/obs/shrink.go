@@ -13,7 +13,7 @@ const (
 
 // What [Shrink] adds to the diagonal, as a fraction of each element: a constant, for errors of
 // earlier blocks, which act as noise on the inputs, and for texts unlike the calibration text; and
-// the number of columns over that of tokens, for what so few tokens cannot tell.
+// the number of columns over the number of tokens, for what so few tokens cannot tell.
 const (
 	ownShare   = 0.25
 	tokenShare = 1

@@ -101,7 +101,7 @@ func write(path string, m gguf.Metadata, tensors []gguf.Tensor, fill bool) error
 	return os.WriteFile(path, data, 0o644)
 }
 
-// weights returns the distribution of the weights of a tensor, which is about that of trained
+// weights returns the distribution of the weights of a tensor, which is about as in trained
 // models.
 func weights(t gguf.Tensor) (mean, deviation float64) {
 	switch name := t.Name; {

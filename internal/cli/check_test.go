@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/paretopress/paretopress/internal/modeltest"
+)
+
+// TestChecked follows a user from the end of a run to its check, and to other files beside it.
+func TestChecked(t *testing.T) {
+	t.Parallel()
+	env, dir := dataEnv(t), t.TempDir()
+	write := func(path, content string) string {
+		t.Helper()
+		if err := os.WriteFile(path, []byte(content), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	shape := modeltest.Model{Layers: 2, Hidden: 32, Heads: 4, KVHeads: 2, HeadDim: 8, FFN: 64, Config: map[string]any{"max_position_embeddings": 128}}
+	original, mute := modeltest.FolderOf(t, shape), modeltest.FolderOf(t, shape)
+	write(filepath.Join(original, "chat_template.jinja"), `{% for m in messages %}{{ m.role }}: {{ m.content }}{% endfor %}`)
+	text, run := write(filepath.Join(dir, "text"), string(modeltest.Prose(1024))), filepath.Join(dir, "run")
+	has := func(r result, code int, parts ...string) {
+		t.Helper()
+		for _, part := range parts {
+			if r.code != code || !strings.Contains(r.out+r.err, part) {
+				t.Errorf("exit code %d, want %d and %q in\n%s%s", r.code, code, part, r.out, r.err)
+			}
+		}
+	}
+
+	args := []string{"run", original, "--text", text, "--seq-len", "64", "--bpw", "7", "--types", "q8_0,q4_0", "--budget", "256", "--out", run}
+	r := call(t, env, args...)
+	has(r, exitOK, "\nquality ", "the original (KL ", "; it answers ", "\nstart   llama-server -m "+run, "ollama create", "lms import")
+	if lines := strings.Count(r.out, "\n"); lines != 6 {
+		t.Errorf("the run ends with %d lines:\n%s", lines, r.out)
+	}
+	has(call(t, env, append(args, "--verbose")...), exitOK, "POINT", "BASELINE")
+	if page, _ := os.ReadFile(filepath.Join(run, "report.html")); !strings.Contains(string(page), `"verdict":"answers `) {
+		t.Error("the report lacks the check")
+	}
+
+	prompts := write(filepath.Join(dir, "prompts"), "What is light?\n"+strings.Repeat("long ", 30))
+	o := object(t, env, "check", run, "--prompts", prompts, "--max-tokens", "8", "--task", "builtin", "--evaluator", "engine")
+	file := o["files"].([]any)[0].(map[string]any)
+	hasKeys(t, file, "path", "passed", "verdict", "problems", "answers", "departures", "short_context", "task")
+	if o["passed"] != true || file["prompts"] != 1.0 || !strings.Contains(file["notes"].([]any)[0].(string), `"line 2" is left out`) {
+		t.Errorf("%v", o)
+	}
+
+	theirs := filepath.Join(dir, "theirs.gguf") // in 16 bits, and without the template
+	object(t, env, "export", "--model", mute, "--text", text, "--seq-len", "64", "--out", theirs)
+	has(call(t, env, "check", theirs, "--teacher", original, "--prompts", prompts), exitFailed,
+		"theirs.gguf has a broken chat template", `prompt line 1: "What is light?"`, "as good as the original here")
+	has(call(t, env, "report", run, theirs, "--quick"), exitOK, "theirs.gguf is as good as the original here. It is closer to the original than the run's")
+	if page, _ := os.ReadFile(filepath.Join(run, "report.html")); !strings.Contains(string(page), `"name":"theirs.gguf"`) {
+		t.Error("the report lacks the other file")
+	}
+
+	for want, args := range map[string][]string{
+		"--teacher: name the original": {"check", theirs},
+		"not versions of one model":    {"check", theirs, "--teacher", "builtin"},
+		"--prompts: ":                  {"check", run, "--prompts", filepath.Join(dir, "none")},
+		"neither a run folder":         {"check", "none"},
+		"beside a run":                 {"report", theirs},
+	} {
+		has(call(t, env, args...), exitUsage, want)
+	}
+}
