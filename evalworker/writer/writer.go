@@ -410,8 +410,8 @@ func exactInputs(v model.Variant) model.Variant {
 func (x *Subject) readBack(ctx context.Context, path string, want float64, made exported, report payload.Reporter) (NLLCheck, error) {
 	check := NLLCheck{Evaluated: want, Tolerance: SameTolerance, Windows: x.Windows.Numbers, Numerics: x.Slot.Numerics().String()}
 	// In 16 bits llama.cpp holds the candidate in its source's type, and the export in binary16.
-	halves := x.Slot.Computes() != "" && x.Slot.Numerics() != evaluator.Exact
-	if len(made.rounded) > 0 || made.merged || halves {
+	held, ok := x.Slot.Evaluator.(interface{ In16Bits() bool })
+	if len(made.rounded) > 0 || made.merged || ok && held.In16Bits() {
 		check.Tolerance = RoundedTolerance
 	}
 	m := evaluator.NewPool(evaluator.Options{Threads: x.Options.Threads, Cache: -1, Evaluators: x.Options.Evaluators})

@@ -106,10 +106,11 @@ var arrows = map[string][]string{
 var tests = map[string][]string{
 	"cmd/paretopress":            {"internal/store/storetest", "internal/durable", "internal/modeltest"},
 	"internal/store":             {"internal/store/storetest"},
-	"internal/cli":               {"evalworker/drafts", "internal/store/storetest", "internal/llama/llamatest", "internal/builtin", "internal/hub/hubtest", "internal/fault", "internal/modeltest"},
+	"internal/cli":               {"internal/store/storetest", "internal/llama/llamatest", "internal/builtin", "internal/hub/hubtest", "internal/fault", "internal/modeltest"},
 	"evalworker/evaluator":       {"internal/modeltest"},
 	"evalworker/corpus":          {"internal/modeltest"},
 	"evalworker/drafts":          {"internal/modeltest"},
+	"evalworker/check":           {"internal/modeltest"},
 	"evalworker/builder":         {"internal/modeltest"},
 	"evalworker/speed":           {"internal/modeltest"},
 	"evalworker/writer":          {"internal/modeltest"},

@@ -88,6 +88,9 @@ func lastThatFit(sizes []int64, room int64) int {
 	return -1
 }
 
+// In16Bits reports whether weights are rounded to a type of 16 bits as they are loaded.
+func (m *Model) In16Bits() bool { return m.place.kind == packed.F16 }
+
 // OnCard reports whether a graphics card computes.
 func (m *Model) OnCard() bool { return m.device.GPU }
 
