@@ -1,4 +1,5 @@
-// Package hub downloads models of the Hugging Face hub into the cache of its Python client.
+// Package hub downloads models of the Hugging Face hub into the cache of its Python client, and
+// uploads files to it.
 //
 //	ref, err := hub.Parse("hf:HuggingFaceTB/SmolLM2-135M-Instruct@main")
 //	m, err := hub.New(os.Getenv).Fetch(ctx, ref, nil)
@@ -35,6 +36,12 @@
 // weights as safetensors (the files in the index, if there is one). The name of a blob is its
 // SHA-256 or git's hash, which is verified; if a mirror names it otherwise, only its length is
 // checked. Partial downloads are resumed, also by another process.
+//
+// # Uploads
+//
+// [Client.OpenDestination] creates a repository and checks the token; [Destination.Upload] sends large
+// files by Git LFS, whole or in parts, and then commits all files at once. It keeps no state on
+// disk: the hub says which content it has.
 //
 // Requests and headers: https://huggingface.co/docs/huggingface_hub/guides/manage-cache and the
 // client's source.

@@ -59,6 +59,7 @@ const (
 // listing is the hub's description of a revision.
 type listing struct {
 	Commit   string `json:"sha"`
+	Private  bool   `json:"private"`
 	Siblings []struct {
 		Name string `json:"rfilename"`
 	} `json:"siblings"`

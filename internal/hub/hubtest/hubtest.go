@@ -5,7 +5,6 @@ import (
 	"crypto/sha1"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -23,12 +22,14 @@ type Server struct {
 	Hub, Content *httptest.Server
 	Token        string // required token, set before the first request; empty: none
 	Gated        bool   // access to files is denied to everyone; set before the first request
+	PartBytes    int    // larger files are uploaded in parts of this size; 0: none is
 
 	mu       sync.Mutex
 	hook     Hook
 	repos    map[string]map[string]map[string][]byte // files by repository, commit and name
 	branches map[string]string                       // commits by repository and branch: owner/name@main
 	requests []Request
+	uploads
 }
 
 // Hook is called with a request before the server handles it, and reports whether it has answered.
@@ -56,6 +57,7 @@ func (r Request) String() string { return r.Method + " " + r.Path }
 // New starts a hub and stops it when the test ends.
 func New(t testing.TB) *Server {
 	s := &Server{repos: map[string]map[string]map[string][]byte{}, branches: map[string]string{}}
+	s.uploads = uploads{private: map[string]bool{}, objects: map[string][]byte{}, parts: map[string][]byte{}}
 	s.Hub = httptest.NewServer(s.handler(false))
 	s.Content = httptest.NewServer(s.handler(true))
 	t.Cleanup(func() { s.Hub.Close(); s.Content.Close() })
@@ -130,7 +132,7 @@ func (s *Server) handler(content bool) http.Handler {
 		s.requests = append(s.requests, Request{Content: content, Method: r.Method, Path: r.URL.EscapedPath(), Range: r.Header.Get("Range"), Token: token})
 		hook := s.hook
 		s.mu.Unlock()
-		if hook != nil && hook(w, r) {
+		if hook != nil && hook(w, r) || s.store(w, r, content) {
 			return
 		}
 		if !content && s.Token != "" && token != s.Token {
@@ -142,6 +144,8 @@ func (s *Server) handler(content bool) http.Handler {
 			parts[i], _ = url.PathUnescape(p)
 		}
 		switch {
+		case !content && r.Method == http.MethodPost:
+			s.write(w, r, parts)
 		case content && len(parts) > 3:
 			s.serve(w, r, strings.Join(parts[:2], "/"), parts[2], strings.Join(parts[3:], "/"))
 		case !content && len(parts) == 6 && parts[0] == "api" && parts[1] == "models" && parts[4] == "revision":
@@ -192,7 +196,10 @@ func (s *Server) list(w http.ResponseWriter, repo, revision string) {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		siblings = append(siblings, sibling{name})
 	}
-	json.NewEncoder(w).Encode(map[string]any{"id": repo, "sha": commit, "siblings": siblings})
+	s.mu.Lock()
+	private := s.private[repo]
+	s.mu.Unlock()
+	encode(w, map[string]any{"id": repo, "sha": commit, "private": private, "siblings": siblings})
 }
 
 // resolve answers with a small file, or with a redirect to a large one.
