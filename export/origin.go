@@ -14,12 +14,12 @@ import (
 // Origin is what a model's source says of it, for the metadata of a card on the Hugging Face hub.
 // Fields that it does not say are empty.
 type Origin struct {
-	BaseModel   string // owner/name on the hub of the model that was compressed
-	License     string
-	LicenseName string // of a license that the hub does not know
-	LicenseLink string
-	Languages   []string
-	Tags        []string
+	BaseModel   string   `json:"base_model,omitempty"` // owner/name on the hub of the model that was compressed
+	License     string   `json:"license,omitempty"`
+	LicenseName string   `json:"license_name,omitempty"` // of a license that the hub does not know
+	LicenseLink string   `json:"license_link,omitempty"`
+	Languages   []string `json:"languages,omitempty"`
+	Tags        []string `json:"tags,omitempty"`
 }
 
 // words is a list in a card's metadata, which may be a single word there.
@@ -83,7 +83,25 @@ func OriginOf(ck *model.Checkpoint, ref string) Origin {
 // sourceTags are tags of the hub that say in which files a repository has its model, for which
 // libraries, or in how many bits. None of them holds for another form of it.
 var sourceTags = []string{"transformers", "transformers.js", "safetensors", "pytorch", "tf", "tensorflow", "jax", "flax", "keras", "onnx", "onnxruntime", "tflite", "litert", "coreml", "openvino",
-	"mlx", "executorch", "gguf", "ggml", "llama.cpp", "llama-cpp", "llamafile", "gguf-my-repo", "mlx-my-repo", "4-bit", "8-bit", "gptq", "awq", "fp8", "exl2", "bitsandbytes", "compressed-tensors"}
+	"mlx", "executorch", "gguf", "ggml", "llama.cpp", "llama-cpp", "llamafile", "gguf-my-repo", "mlx-my-repo", "4-bit", "8-bit", "gptq", "awq", "fp8", "exl2", "bitsandbytes", "compressed-tensors",
+	"fp16", "bf16", "vllm", "text-generation-inference", "endpoints_compatible", "autotrain_compatible"}
+
+// tags returns the tags of an export: its own, then the source's as far as they still hold.
+func (o Origin) tags(isGGUF bool) []string {
+	tags := []string{"paretopress"}
+	if isGGUF {
+		tags = append(tags, "gguf")
+	}
+	for _, tag := range o.Tags {
+		if !strings.Contains(tag, ":") && !contains(tags, tag) && !contains(sourceTags, tag) { // others, such as base_model:x, are the hub's own
+			tags = append(tags, tag)
+		}
+	}
+	return tags
+}
+
+// FrontMatter returns the YAML head of a README for GGUF files of the model, as the hub reads it.
+func (o Origin) FrontMatter() []byte { return o.metadata("GGUF", false) }
 
 // metadata returns the head of a card, as the hub reads it. tuned says that fine-tuning has changed
 // the weights, which the hub lists apart from other forms of a model.
@@ -96,20 +114,12 @@ func (o Origin) metadata(format string, tuned bool) []byte {
 		LicenseLink string   `yaml:"license_link,omitempty"`
 		Language    []string `yaml:"language,omitempty"`
 		Tags        []string `yaml:"tags"`
-	}{o.BaseModel, "", o.License, o.LicenseName, o.LicenseLink, o.Languages, []string{"paretopress"}}
+	}{o.BaseModel, "", o.License, o.LicenseName, o.LicenseLink, o.Languages, o.tags(strings.HasPrefix(format, "GGUF"))}
 	if o.BaseModel != "" {
 		m.Relation = "quantized"
 	}
 	if o.BaseModel != "" && tuned {
 		m.Relation = "finetune"
-	}
-	if strings.HasPrefix(format, "GGUF") {
-		m.Tags = append(m.Tags, "gguf")
-	}
-	for _, tag := range o.Tags {
-		if !strings.Contains(tag, ":") && !contains(m.Tags, tag) && !contains(sourceTags, tag) { // others, such as base_model:x, are the hub's own
-			m.Tags = append(m.Tags, tag)
-		}
 	}
 	text, err := yaml.Marshal(m)
 	if err != nil {

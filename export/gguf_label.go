@@ -1,0 +1,87 @@
+package export
+
+import (
+	"strings"
+
+	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/model/gguf"
+)
+
+// Label is what the keys of a published GGUF file say about it, to the hub and to runtimes that list
+// models. The keys: https://github.com/ggml-org/ggml/blob/master/docs/gguf.md#general
+type Label struct {
+	Name   string // of the model
+	Origin Origin
+	// Preset is the preset of llama.cpp that the file is named after, or empty. It becomes
+	// general.file_type, which programs show as the file's quantization and which no loader depends on.
+	Preset string
+}
+
+// presetFileTypes has the numbers of presets in general.file_type, LLAMA_FTYPE_MOSTLY_… of llama.h.
+var presetFileTypes = map[string]uint32{
+	"Q8_0": 7, "Q2_K": 10, "Q3_K_S": 11, "Q3_K_M": 12, "Q3_K_L": 13, "Q4_K_S": 14, "Q4_K_M": 15, "Q5_K_S": 16, "Q5_K_M": 17, "Q6_K": 18,
+	"IQ2_XXS": 19, "IQ2_XS": 20, "IQ3_XS": 22, "IQ3_XXS": 23, "IQ1_S": 24, "IQ4_NL": 25, "IQ3_S": 26, "IQ3_M": 27, "IQ2_S": 28, "IQ2_M": 29, "IQ4_XS": 30, "IQ1_M": 31,
+}
+
+// sourceKeys are the beginnings of keys that say who made a GGUF file, how, and where it is. They do
+// not hold for a file that is made from it.
+var sourceKeys = []string{"general.quantized_by", "general.url", "general.repo_url", "general.uuid", "general.doi", "general.license", "quantize."}
+
+// apply returns metadata with the label's keys instead of the source's.
+func (l Label) apply(meta gguf.Metadata) gguf.Metadata {
+	for _, prefix := range sourceKeys {
+		meta = without(meta, prefix)
+	}
+	o := l.Origin
+	keys := [][2]string{{"general.name", l.Name}, {"general.license", o.License}, {"general.license.name", o.LicenseName}, {"general.license.link", o.LicenseLink}}
+	if owner, name, ok := strings.Cut(o.BaseModel, "/"); ok {
+		meta = without(meta, "general.base_model.") // the source's own ancestors
+		meta.Set("general.base_model.count", uint32(1))
+		keys = append(keys, [][2]string{{"general.base_model.0.name", name}, {"general.base_model.0.organization", owner},
+			{"general.base_model.0.repo_url", "https://huggingface.co/" + o.BaseModel}, {"general.source.huggingface.repository", o.BaseModel}}...)
+	}
+	for _, k := range keys {
+		if k[1] != "" {
+			meta.Set(k[0], k[1])
+		}
+	}
+	meta.Set("general.tags", o.tags(true))
+	if len(o.Languages) > 0 {
+		meta.Set("general.languages", o.Languages)
+	}
+	if n, ok := presetFileTypes[l.Preset]; ok {
+		meta.Set("general.file_type", n)
+	}
+	return meta
+}
+
+// Bytes returns how many bytes the label adds to a file at most.
+func (l Label) Bytes() int64 { return int64(len(gguf.Header(l.apply(nil), nil))) }
+
+// Relabel copies a GGUF model to path, where there must be no file, with the keys of a label. Its
+// tensors stay as they are, byte for byte. Of the options, Split and Progress are used; without Split
+// the copy is one file.
+func Relabel(path string, ck *model.Checkpoint, l Label, o GGUFOptions) (GGUFResult, error) {
+	if err := CheckVacant(path); err != nil {
+		return GGUFResult{}, err
+	}
+	if err := checkSplit(o.Split); err != nil {
+		return GGUFResult{}, err
+	}
+	parts, err := sourceParts(ck, nil, 0)
+	if err != nil {
+		return GGUFResult{}, err
+	}
+	whole := join(parts)
+	whole.meta = l.apply(whole.meta)
+	return createAll(path, whole.split(o.Split), o.Progress)
+}
+
+// PresetNames returns the names of the presets of [Presets], in the same order.
+func PresetNames() []string {
+	var names []string
+	for _, p := range presets {
+		names = append(names, p.name)
+	}
+	return names
+}
