@@ -19,7 +19,8 @@ const module = "github.com/paretopress/paretopress"
 // Every package must be listed: adding one means deciding what it may import.
 var arrows = map[string][]string{
 	"cmd/paretopress":                  {"internal/cli", "internal/machine"},
-	"internal/cli":                     {"internal/fault", "internal/codec", "internal/metrics", "internal/store", "evalworker/evaluator", "evalworker/evaluator/llama", "internal/llama", "evalworker/speed", "internal/jobs", "internal/machine", "workflows", "evalworker", "internal/devserver", "internal/devserver/lease", "bank", "level", "model", "search", "space", "internal/durable", "internal/hub", "internal/kernel", "evalworker/training", "objective", "report", "workflows/payload", "internal/workpool", "internal/plaintext", "internal/jobdir", "evalworker/forecast", "evalworker/front", "evalworker/inputs", "evalworker/price", "evalworker/remote", "evalworker/results", "evalworker/rundir", "evalworker/score", "export"},
+	"internal/cli":                     {"internal/fault", "internal/codec", "internal/metrics", "internal/store", "evalworker/evaluator", "evalworker/evaluator/llama", "internal/llama", "evalworker/speed", "internal/jobs", "internal/machine", "workflows", "evalworker", "internal/devserver", "internal/devserver/lease", "bank", "level", "model", "search", "space", "internal/durable", "internal/hub", "internal/kernel", "evalworker/training", "objective", "report", "workflows/payload", "internal/workpool", "internal/plaintext", "internal/jobdir", "evalworker/forecast", "evalworker/front", "evalworker/inputs", "evalworker/price", "evalworker/remote", "evalworker/results", "evalworker/rundir", "evalworker/score", "export", "internal/collection"},
+	"internal/collection":              {"export", "internal/durable", "internal/hub", "internal/jobs", "model", "model/gguf", "objective", "report"},
 	"internal/generaltext":             {},
 	"evalworker":                       {"bank", "evalworker/builder", "evalworker/corpus", "evalworker/evaluator", "evalworker/forecast", "evalworker/front", "evalworker/host", "evalworker/inputs", "evalworker/price", "evalworker/remote", "evalworker/results", "evalworker/rundir", "evalworker/score", "evalworker/speed", "evalworker/survey", "evalworker/task", "evalworker/training", "evalworker/writer", "export", "internal/durable", "internal/fault", "internal/hub", "internal/jobdir", "internal/jobs", "internal/store", "level", "model", "model/tokenizer", "objective", "report", "search", "space", "workflows", "workflows/payload"},
 	"space":                            {"export", "level", "model", "nas", "search", "sparseft", "internal/fault", "internal/jobs", "internal/packed"},
@@ -126,6 +127,7 @@ var tests = map[string][]string{
 	"internal/kernel":            {"internal/kernel/kerneltest"},
 	"internal/builtin":           {"internal/safetensors"},
 	"internal/hub":               {"internal/hub/hubtest"},
+	"internal/collection":        {"internal/hub/hubtest", "internal/modeltest"},
 	"internal/metrics":           {"workflows/flowtest"},
 	"internal/devserver":         {"workflows/flowtest", "internal/codec", "internal/jobs", "workflows/payload"},
 	"internal/packed":            {"internal/kernel/kerneltest"},

@@ -1,0 +1,98 @@
+package collection
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/paretopress/paretopress/export"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/model/gguf"
+)
+
+// Names of the files that every collection has.
+const (
+	ManifestFile = "paretopress.json"
+	ReadmeFile   = "README.md"
+	PictureFile  = "sizes.png"
+)
+
+// ParseSizes reads a list with commas of llama.cpp's presets, such as Q4_K_M, and sizes, such as
+// 4.5GB. It returns each once, as file names spell it.
+func ParseSizes(list string) ([]string, error) {
+	var sizes []string
+	for _, given := range strings.Split(list, ",") {
+		size := strings.ToUpper(strings.Join(strings.Fields(given), ""))
+		if !export.IsPreset(size) {
+			if bytes, err := jobs.ParseSize(size); err != nil || bytes == 0 || !sizeWithUnit.MatchString(size) {
+				return nil, fmt.Errorf("%q is neither a size like 4.5GB nor one of the presets %s", given, strings.Join(export.PresetNames(), ", "))
+			}
+			size = strings.NewReplacer("KB", "kB", "IB", "iB").Replace(strings.TrimSuffix(size, "B") + "B")
+		}
+		if !slices.Contains(sizes, size) {
+			sizes = append(sizes, size)
+		}
+	}
+	return sizes, nil
+}
+
+var sizeWithUnit = regexp.MustCompile(`^[0-9.]+[KMGT]I?B?$`)
+
+// Pattern is the name of a collection's files, with {size} for the size and, if it is wanted, {model}
+// for the name of the model.
+type Pattern string
+
+// DefaultPattern gives the names by which the hub, llama.cpp, Ollama and LM Studio find a size.
+const DefaultPattern Pattern = "{model}-{size}.gguf"
+
+// Check returns an error unless the pattern gives every size a plain file name of its own.
+func (p Pattern) Check() error {
+	name := p.File("model", "size")
+	_, _, _, part := gguf.ParsePartName(name)
+	var problem error
+	switch {
+	case !strings.Contains(string(p), "{size}"):
+		problem = errors.New("has no {size}, so all files would have one name")
+	case strings.ContainsAny(name, `/\`):
+		problem = errors.New("has a path in it, and --out names the folder")
+	case strings.ContainsAny(name, "{}"):
+		problem = errors.New("has braces other than {model} and {size}")
+	case !strings.HasSuffix(name, ".gguf"):
+		problem = errors.New("does not end in .gguf")
+	case !plainName.MatchString(name):
+		problem = errors.New("must begin with a letter or a digit, and have only these and . _ + -")
+	case part:
+		problem = errors.New("ends like a part of a split file")
+	default:
+		return nil
+	}
+	return fmt.Errorf("%q %w; want one like %s", p, problem, DefaultPattern)
+}
+
+// File returns the name of the file of a size.
+func (p Pattern) File(model, size string) string {
+	return strings.NewReplacer("{model}", model, "{size}", size).Replace(string(p))
+}
+
+var (
+	// plainName matches a file name that needs no quoting in a shell, a URL or Markdown.
+	plainName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._+-]*$`)
+	unplain   = regexp.MustCompile(`[^A-Za-z0-9._+-]+`)
+	// typeSuffix matches the type at the end of the name of a GGUF file.
+	typeSuffix = regexp.MustCompile(`(?i)[-._](b?f16|fp16|fp?32|i?q\d(_[0-9a-z]+)+)$`)
+)
+
+// ModelName returns what {model} stands for, given the name of a repository, a folder or a GGUF file.
+// A file's own type is left out: programs that find F16 in a name take the file for that.
+func ModelName(source string) string {
+	if prefix, _, _, ok := gguf.ParsePartName(source); ok {
+		source = prefix + ".gguf"
+	}
+	if name, ok := strings.CutSuffix(source, ".gguf"); ok {
+		source = typeSuffix.ReplaceAllString(name, "")
+	}
+	return cmp.Or(strings.Trim(unplain.ReplaceAllString(source, "-"), "._+-"), "model")
+}

@@ -1,0 +1,60 @@
+package collection
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/paretopress/paretopress/export"
+	"github.com/paretopress/paretopress/objective"
+)
+
+// largeModel returns the manifest of a model whose sizes need different cards.
+func largeModel() Manifest {
+	m := Manifest{Recipe: testRecipe, Repo: "me/n-GGUF", Context: Context{Tokens: 8192, Bytes: 1.5e9, Flags: "-c 8192"}}
+	m.Origin = export.Origin{BaseModel: "o/n", License: "apache-2.0", Tags: []string{"transformers", "chat"}}
+	for _, f := range []struct {
+		size string
+		gb   float64
+		kl   float64
+	}{{"Q2_K", 7, 0.2}, {"Q3_K_M", 9, 0.05}, {"Q4_K_M", 11, 0.012}, {"Q6_K", 15, 0.002}, {"Q8_0", 20, 0.0004}} {
+		bytes := int64(f.gb * 1e9)
+		m.Files = append(m.Files, File{Size: f.size, Bytes: bytes, Parts: []Part{{"n-" + f.size + ".gguf", bytes, "digest-" + f.size}}, Bits: f.gb / 2,
+			Types: map[string]int64{"q4_K": 300, "q6_K": 699, "q8_0": 1}, KL: objective.Mean{Value: f.kl, Error: f.kl / 10}, SameTop: 1 - f.kl, Tokens: 10220, Window: 512})
+	}
+	return m
+}
+
+func checkPage(t *testing.T, m Manifest, parts ...string) {
+	t.Helper()
+	page := string(m.readme())
+	for _, part := range append(parts, "!%!") { // a part with ! before it must be absent
+		if text, absent := strings.CutPrefix(part, "!"); strings.Contains(page, text) == absent {
+			t.Errorf("want %q in\n%s", part, page)
+		}
+	}
+}
+
+func TestReadme(t *testing.T) {
+	checkPage(t, largeModel(),
+		"---\nbase_model: o/n\nbase_model_relation: quantized\nlicense: apache-2.0\n", "- gguf\n    - chat\n---\n", "!transformers",
+		"named Q4_K_M has the size of llama.cpp's preset Q4_K_M, but its own mix of types",
+		"| 8 GB | none fits | 8.50 GB or more |", // the file alone would
+		"| 12 GB | **[Q3_K_M](n-Q3_K_M.gguf)** | 10.50 GB |", "| 16 GB | **[Q4_K_M]",
+		"| 24 GB | **[Q6_K]", // Q8_0 fits too, and is no better
+		"1.50 GB for a context of 8,192 tokens",
+		"| [Q4_K_M](n-Q4_K_M.gguf) | 11.00 GB | 5.50 | 0.0120 ± 0.0012 | 98.8 % | "+objective.Closeness(0.012)+" |",
+		"](sizes.png)", "llama-server -hf me/n-GGUF:Q3_K_M -c 8192", "ollama run hf.co/me/n-GGUF:Q3_K_M", "lms get https://huggingface.co/me/n-GGUF@Q3_K_M",
+		"| Q2_K | `q6_K` 70 %, `q4_K` 30 %, `q8_0` \\<1 % |", "paretopress publish hf:o/n@aaaa", "| 7,000,000,000 | `digest-Q2_K` |",
+		"!How they answer", "!gguf-split")
+}
+
+func TestReadmeOfPartsSearchesAndAnswers(t *testing.T) {
+	m := largeModel()
+	m.Files, m.Settings = m.Files[1:3], map[string]string{"text": "my text.txt"}
+	m.Files[0].Parts = []Part{{Name: "n-Q3_K_M-00001-of-00002.gguf"}, {Name: "n-Q3_K_M-00002-of-00002.gguf"}}
+	m.Files[0].Search, m.Files[1].Answers, m.Files[1].Tokens = "--time 2h", "ends with <eos>", 20440
+	checkPage(t, m, "| 16 or 24 GB |", "9.00 GB in 2 parts", "--merge n-Q3_K_M-00001-of-00002.gguf n-Q3_K_M.gguf", "!ollama run hf.co", "FROM ./n-Q3_K_M.gguf",
+		"- **Q4_K_M**: ends with \\<eos>", "10,220 to 20,440 tokens", "--sizes Q3_K_M --text 'my text.txt' --time 2h --out", "--sizes Q4_K_M --text 'my text.txt' --out")
+	m.Repo = ""
+	checkPage(t, m, "llama-server -m n-Q3_K_M-00001-of-00002.gguf -c 8192", "lms import n-Q3_K_M.gguf", "!me/n-GGUF")
+}

@@ -1,0 +1,112 @@
+package report
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strconv"
+
+	"gonum.org/v1/plot"
+	"gonum.org/v1/plot/font"
+	"gonum.org/v1/plot/plotter"
+	"gonum.org/v1/plot/vg"
+	"gonum.org/v1/plot/vg/draw"
+	"gonum.org/v1/plot/vg/vgimg"
+
+	"github.com/paretopress/paretopress/objective"
+)
+
+// Size is a file of a collection, as [WriteSizes] draws it.
+type Size struct {
+	Name  string // such as Q4_K_M
+	Bytes int64
+	KL    objective.Mean // nats per token
+}
+
+// ErrNoSizes is the error of [WriteSizes] if no file has a KL divergence above 0.
+var ErrNoSizes = errors.New("report: there is no file to draw")
+
+// sharpDPI gives a picture about 1400 pixels, twice the width of the column on a model's page.
+const sharpDPI = 224
+
+// WriteSizes writes a PNG picture of size against KL divergence, with standard errors, for files in
+// ascending order of size. Each has its name beside it. The axis is logarithmic, so a file with a
+// divergence of 0 is left out.
+func WriteSizes(w io.Writer, title string, sizes []Size) error {
+	sizes = slices.DeleteFunc(slices.Clone(sizes), func(s Size) bool { return !(s.KL.Value > 0) })
+	if len(sizes) == 0 {
+		return ErrNoSizes
+	}
+	unit, bytes := "MB", 1e6
+	if sizes[len(sizes)-1].Bytes >= 1e9 {
+		unit, bytes = "GB", 1e9
+	}
+	// A long label on a logarithmic axis makes gonum/plot shrink the plot, so the title explains it.
+	p := newPlot(title+": distance from the original, lower is better", "file size, "+unit, "KL")
+	p.X.Tick.Marker, p.Y.Tick.Marker = linearTicks{}, sparseLogTicks{}
+	var points measured
+	for _, s := range sizes {
+		points = append(points, point{float64(s.Bytes) / bytes, s.KL})
+	}
+	bars, errBars := plotter.NewYErrorBars(points)
+	line, dots, errLine := plotter.NewLinePoints(points)
+	if err := errors.Join(errBars, errLine); err != nil {
+		return fmt.Errorf("report: %w", err)
+	}
+	ink := palette[0]
+	bars.Color, line.Color, line.Width = ink, ink, vg.Points(1.5)
+	dots.Color, dots.Shape, dots.Radius = ink, draw.CircleGlyph{}, vg.Points(3)
+	p.Add(line, bars, dots)
+	room := max(p.X.Max-p.X.Min, p.X.Max/10)
+	p.X.Min, p.X.Max, p.Y.Min, p.Y.Max = p.X.Min-room/20, p.X.Max+room/8, p.Y.Min/1.6, p.Y.Max*1.6
+
+	var names plotter.XYLabels
+	for i, at := range points {
+		// Names that would cover each other share a label.
+		if last := len(names.XYs) - 1; last >= 0 && at.size-names.XYs[last].X < room/10 &&
+			math.Abs(math.Log(at.kl.Value/names.XYs[last].Y)) < math.Log(p.Y.Max/p.Y.Min)/25 {
+			names.Labels[last] += ", " + sizes[i].Name
+			continue
+		}
+		names.XYs, names.Labels = append(names.XYs, plotter.XY{X: at.size, Y: at.kl.Value}), append(names.Labels, sizes[i].Name)
+	}
+	labels, err := plotter.NewLabels(names)
+	if err != nil {
+		return fmt.Errorf("report: %w", err)
+	}
+	for i := range labels.TextStyle {
+		labels.TextStyle[i].Font.Variant, labels.TextStyle[i].Font.Size = "Sans", font.Points(10)
+	}
+	labels.Offset = vg.Point{X: vg.Points(6), Y: vg.Points(3)}
+	p.Add(labels)
+	if p.Y.Min < objective.AsGood && objective.AsGood < p.Y.Max {
+		bound := plotter.NewFunction(func(float64) float64 { return objective.AsGood })
+		bound.Color, bound.Width, bound.Dashes = palette[2], vg.Points(1.2), []vg.Length{vg.Points(4), vg.Points(3)}
+		p.Add(bound)
+		p.Legend.Top, p.Legend.TextStyle.Font.Size = true, font.Points(10)
+		p.Legend.Add("below: "+objective.Closeness(0), bound)
+	}
+	canvas := vgimg.NewWith(vgimg.UseWH(plotWidth, plotHeight), vgimg.UseDPI(sharpDPI))
+	margin := vg.Points(6)
+	p.Draw(draw.Crop(draw.New(canvas), margin, -margin, margin, -margin))
+	_, err = vgimg.PngCanvas{Canvas: canvas}.WriteTo(w)
+	return err
+}
+
+// sparseLogTicks marks 1, 2 and 5 times the powers of ten, written without exponents.
+// Over more than four of them it marks the powers alone.
+type sparseLogTicks struct{}
+
+func (sparseLogTicks) Ticks(low, high float64) []plot.Tick {
+	var ticks []plot.Tick
+	for exponent := int(math.Floor(math.Log10(low))); math.Pow10(exponent) <= high; exponent++ {
+		for _, times := range []float64{1, 2, 5} {
+			if v := times * math.Pow10(exponent); v >= low && v <= high && (times == 1 || high < 1e4*low) {
+				ticks = append(ticks, plot.Tick{Value: v, Label: strconv.FormatFloat(v, 'f', max(0, -exponent), 64)})
+			}
+		}
+	}
+	return ticks
+}
