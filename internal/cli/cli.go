@@ -165,7 +165,7 @@ Exit codes:
 ` + exitHelp("  ") + `{{end}}`)
 	root.SetFlagErrorFunc(flagError)
 	root.AddCommand(s.runCommand(), s.serverCommand(), s.workerCommand(), s.jobsCommand(), s.frontCommand(), s.reportCommand(),
-		s.evalCommand(), s.exportCommand(), s.finetuneCommand(), s.nasCommand(), s.bankCommand(), s.modelCommand(), s.benchCommand(), s.manCommand(), s.llamaCommand(), s.codecCommand())
+		s.evalCommand(), s.exportCommand(), s.publishCommand(), s.finetuneCommand(), s.nasCommand(), s.bankCommand(), s.modelCommand(), s.benchCommand(), s.manCommand(), s.llamaCommand(), s.codecCommand())
 	fitHelp(root, widthOf(s.Stdout))
 	return root
 }

@@ -22,6 +22,7 @@ const (
 	exitFailed      = 1
 	exitUsage       = 2
 	exitChanged     = 3
+	exitNothingNew  = 4
 	exitLater       = 75 // EX_TEMPFAIL of sysexits(3)
 	exitInterrupted = 130
 )
@@ -35,9 +36,13 @@ var exitCodes = []struct {
 	{exitFailed, "failed: what the message names must be mended first"},
 	{exitUsage, "wrong usage, or a job that waits for --resume"},
 	{exitChanged, "the model, a text or the questions of a run have changed since it began"},
+	{exitNothingNew, "publish found nothing new: nothing to write or upload, or no stale collection"},
 	{exitLater, "a server did not answer or was busy: try again later"},
 	{exitInterrupted, "interrupted by Ctrl-C or SIGTERM"},
 }
+
+// errNothingNew ends a command that had nothing to do, where scripts need to know that.
+var errNothingNew = errors.New("nothing new")
 
 // exitCode returns the exit code for the error that ended a command in ctx.
 func exitCode(ctx context.Context, err error) int {
@@ -51,6 +56,8 @@ func exitCode(ctx context.Context, err error) int {
 		return exitUsage
 	case errors.Is(err, fault.ErrChanged) || workflows.Changed(err):
 		return exitChanged
+	case errors.Is(err, errNothingNew):
+		return exitNothingNew
 	case mayPass(err):
 		return exitLater
 	}

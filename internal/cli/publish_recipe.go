@@ -1,0 +1,243 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/paretopress/paretopress/evalworker/price"
+	"github.com/paretopress/paretopress/export"
+	"github.com/paretopress/paretopress/internal/collection"
+	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/hub"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/model"
+)
+
+// The flags of run that publish has too: those that all files of a collection must share, and those
+// that ask for a search after the first files.
+var (
+	recipeFlags = []string{"text", "held-out-text", "imatrix", "types", "quant-method", "calibration-tokens", "seq-len", "max-windows", "seed", "numerics", "evaluator"}
+	searchFlags = []string{"time", "budget"}
+)
+
+// leastSplit is the smallest --split that package export takes.
+const leastSplit = 10_000
+
+// checkFlags checks what needs neither the folder nor the model.
+func (p *publication) checkFlags() (err error) {
+	switch {
+	case p.value("model") == "":
+		return usagef("publish takes a model, as in: paretopress publish hf:owner/name --out name-GGUF")
+	case p.out == "":
+		return usagef("--out: give the folder for the collection")
+	case p.flags.Changed("upload") && p.upload == "":
+		return usagef("--upload: it is empty; want owner/name")
+	case p.private && p.upload == "":
+		return usagef("--private is about the repository of --upload, and none is given")
+	case p.maxWindows < 1:
+		return usagef("--max-seqs: %d, want at least 1 window", p.maxWindows)
+	}
+	if p.flags.Changed("sizes") {
+		if p.wanted, err = collection.ParseSizes(p.sizes); err != nil {
+			return usagef("--sizes: %w", err)
+		}
+	}
+	if err := collection.Pattern(p.pattern).Check(); err != nil && p.flags.Changed("pattern") {
+		return usagef("--pattern: %w", err)
+	}
+	if _, err := jobs.ParseContext(p.context); err != nil && p.flags.Changed("context") {
+		return usagef("--context: %w", err)
+	}
+	if p.baseModel != "" {
+		repo, err := hub.ParseRepo(hub.Find(p.baseModel))
+		if err != nil {
+			return usagef("--base-model: %w", err)
+		}
+		p.baseModel = repo.Repo()
+	}
+	job, err := readJob(p.flags, "", jobFlags)
+	if err != nil {
+		return err
+	}
+	job.Deployable, job.Context = jobs.DeployableGGUF, "" // run's --context is another flag
+	job.SetNew(p.fastByDefault())
+	if err := job.Validate(); err != nil {
+		return usageError{err}
+	}
+	return absoluteJob(&job, true)
+}
+
+// value returns the value of a flag as a command line has it, "" unless it was given.
+func (p *publication) value(name string) string {
+	f := p.flags.Lookup(name)
+	if !f.Changed {
+		return ""
+	}
+	if list, ok := f.Value.(pflag.SliceValue); ok {
+		return strings.Join(list.GetSlice(), ",")
+	}
+	return f.Value.String()
+}
+
+// search returns the flags that ask for a search, "" if there is to be none.
+func (p *publication) search() string {
+	var words []string
+	for _, name := range searchFlags {
+		if v := p.value(name); v != "" && v != "0" {
+			words = append(words, "--"+name, v)
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+// openFolder opens the collection, and gives it the part of the recipe that the flags decide.
+func (p *publication) openFolder(folder string) (err error) {
+	if p.c, err = collection.Open(folder); err != nil {
+		return usagef("--out: %w", err)
+	}
+	c, ref, settings := p.c, hub.Find(p.value("model")), map[string]string{}
+	if !hub.IsRef(ref) && ref != jobs.Builtin {
+		ref = withoutFolders(ref)
+	}
+	for _, name := range recipeFlags {
+		if v := p.value(name); v != "" && slices.Contains(pathFlags, name) {
+			settings[name] = withoutFolders(jobs.Texts(v)...)
+		} else if v != "" {
+			settings[name] = v
+		}
+	}
+	if err := c.Conflict(ref, settings); err != nil && !p.force {
+		return usageError{err}
+	}
+	if p.split != "" || c.Pattern == "" { // only a new collection has no pattern
+		if c.Split, err = jobs.ParseSize(cmp.Or(p.split, defaultSplit)); err != nil {
+			return usagef("--split: %w", err)
+		}
+		if c.Split != 0 && c.Split < leastSplit {
+			return usagef("--split: %s is too small, want a size like 4GB", p.split)
+		}
+	}
+	if c.Base.Ref != ref {
+		c.Given = collection.Given{}
+	}
+	c.Given = collection.Given{BaseModel: cmp.Or(p.baseModel, c.Given.BaseModel), License: cmp.Or(p.license, c.Given.License)}
+	c.Base.Ref, c.Settings, c.Pattern = ref, settings, cmp.Or(collection.Pattern(p.pattern), c.Pattern, collection.DefaultPattern)
+	if p.wanted == nil {
+		if p.wanted = c.Sizes(); p.wanted == nil {
+			p.wanted = strings.Split(defaultSizes, ",")
+		}
+	}
+	if err := c.CheckRoom(0); err != nil {
+		return usagef("--out: %w", err)
+	}
+	return nil
+}
+
+// withoutFolders returns the last elements of paths, with commas between them: what is published says
+// nothing of this machine.
+func withoutFolders(paths ...string) string {
+	var names []string
+	for _, path := range paths {
+		if abs, err := filepath.Abs(path); err == nil { // for a name in place of "."
+			path = abs
+		}
+		names = append(names, filepath.Base(path))
+	}
+	return strings.Join(names, ",")
+}
+
+// openBase downloads and opens the model, and gives the collection the part of the recipe that the
+// model decides.
+func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err error) {
+	c := p.c
+	base, name := collection.Base{Ref: c.Base.Ref}, c.Base.Ref
+	p.model = p.value("model")
+	if hub.IsRef(base.Ref) {
+		ref, err := hub.Parse(base.Ref)
+		if err != nil {
+			return nil, usageError{err}
+		}
+		m, err := p.download(ctx, ref, false)
+		if err != nil {
+			return nil, err
+		}
+		if p.offline = m.Offline; m.Offline != nil {
+			p.say("taking %s from the cache: %s", m.Ref, oneLine(m.Offline))
+		}
+		p.model, base.Commit, name = m.Ref.String(), m.Ref.Revision, jobs.Run{Model: m.Ref.String()}.ModelName()
+	}
+	if ck, err = p.openAny(ctx, p.model); err != nil {
+		return nil, err
+	}
+	if base.Name = collection.ModelName(name); base.Commit == "" {
+		if base.Digest, err = ck.Digest(); err != nil {
+			return nil, err
+		}
+		base.Template = templateDigest(ck)
+	}
+	if was := c.Base; len(c.Files) > 0 && was != base {
+		p.say("changed %s is not what the collection was made from: all sizes are made again", base.Ref)
+	}
+	c.Base, c.Origin = base, c.Given.Over(export.OriginOf(ck, p.model))
+	return ck, p.setContext(ck)
+}
+
+// templateDigest returns a digest of the files of a folder that say how its model converses.
+func templateDigest(ck *model.Checkpoint) string {
+	var contents [][]byte
+	for _, name := range []string{"chat_template.jinja", "chat_template.json", "generation_config.json", "tokenizer_config.json"} {
+		data, _ := ck.ReadFile(name) // each is optional
+		contents = append(contents, data)
+	}
+	return durable.Digest(contents...)[:16]
+}
+
+// setContext works out the memory that llama.cpp needs beside the weights.
+func (p *publication) setContext(ck *model.Checkpoint) error {
+	trained := ck.Config().MaxPositions
+	cache := jobs.Cache{Context: jobs.Run{Context: p.context}.ContextTokens(trained), Keys: "f16", Values: "f16"}
+	if was := p.c.Context.Tokens; p.context == "" && was > 0 && (trained == 0 || was <= trained) {
+		cache.Context = was
+	}
+	m, err := price.MemoryAt(ck, &cache)
+	if err != nil {
+		return usageError{err}
+	}
+	p.c.Context = collection.Context{Tokens: cache.Context, Bytes: m.Cache + m.Compute, Flags: cache.Flags()}
+	return nil
+}
+
+// sayOrigin says what the hub will be told of the model, while it is cheap to correct.
+func (p *publication) sayOrigin() {
+	o := p.c.Origin
+	p.say("base    %s; licence %s", cmp.Or(o.BaseModel, "not known, --base-model names it"), cmp.Or(o.License, "not known, --license names it"))
+}
+
+// targets returns the bytes that a run may give to each of the sizes.
+func (p *publication) targets(ck *model.Checkpoint, sizes []string) (map[string]int64, error) {
+	targets := map[string]int64{}
+	for _, size := range sizes {
+		var bytes int64
+		var err error
+		if export.IsPreset(size) { // counted without the keys of a label, which llama-quantize's file has too
+			bytes, err = export.PresetBytes(ck, size)
+		} else {
+			bytes, err = jobs.ParseSize(size)
+			bytes = max(bytes-p.c.Label(size).Bytes(), 1)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("--sizes: %s: %w", size, err)
+		}
+		if bytes >= ck.FileBytes() {
+			return nil, usagef("--sizes: %s is not smaller than the model, which takes %s: leave it out", size, megabytes(ck.FileBytes()))
+		}
+		targets[size] = bytes
+	}
+	return targets, nil
+}

@@ -1,0 +1,228 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/evalworker/score"
+	"github.com/paretopress/paretopress/internal/collection"
+	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/search"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// update makes what the collection lacks, and returns the sizes that it has made.
+func (p *publication) update(ctx context.Context) (made []string, err error) {
+	ck, err := p.openBase(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := p.c
+	targets, err := p.targets(ck, slices.Concat(p.wanted, c.Sizes()))
+	if err != nil {
+		return nil, err
+	}
+	// A second batch is needed if the first finds that a text has changed since the other files.
+	for made = []string{}; ; {
+		missing := c.Missing(p.wanted, p.search())
+		if len(missing) == 0 && c.HasImportance() {
+			break
+		}
+		if slices.ContainsFunc(missing, func(size string) bool { return slices.Contains(made, size) }) {
+			return nil, errors.New("--text: it changes while the files are made: give a copy that stays as it is")
+		}
+		if err := p.makeBatch(ctx, missing, targets); err != nil {
+			return nil, err
+		}
+		made = append(made, missing...)
+	}
+	return made, c.AddLicences(ck)
+}
+
+// makeBatch makes sizes by one run, measures them and adds them to the collection, with the run's
+// importance file.
+func (p *publication) makeBatch(ctx context.Context, missing []string, targets map[string]int64) error {
+	c := p.c
+	batch := c.NextBatch(missing)
+	if len(batch) == 0 { // only the importance file is missing, which any run has
+		batch = c.Sizes()[:1]
+	}
+	asked := map[string]string{} // sizes as the run gets them
+	var room int64
+	for _, size := range batch {
+		asked[size] = fmt.Sprintf("%dB", targets[size])
+		if slices.Contains(missing, size) {
+			room += targets[size]
+		}
+	}
+	if err := c.CheckRoom(room); err != nil {
+		return fmt.Errorf("--out: %w", err)
+	}
+	p.sayOrigin()
+	folder, err := p.runSizes(ctx, asked)
+	if errors.Is(err, search.ErrUnreachable) {
+		least := slices.MinFunc(batch, func(a, b string) int { return cmp.Compare(targets[a], targets[b]) })
+		return usagef("--sizes: %s is too small for the types that a matrix may have: leave it out, or give smaller --types (%s)", least, strings.TrimPrefix(oneLine(err), "--sizes "))
+	}
+	if err != nil {
+		return err
+	}
+	result, err := front.Read(folder)
+	if err != nil {
+		return err
+	}
+	job, err := jobs.ReadRun(folder)
+	if err != nil {
+		return err
+	}
+	c.Batch, c.Texts = batch, durable.Digest([]byte(result.Text), []byte(result.HeldOutText), []byte(job.ImatrixDigest))[:16]
+	w := p.workbench() // one for all sizes, which share the model and its predictions
+	defer func() { _ = w.Close() }()
+	if !c.HasImportance() {
+		if err := p.addImportance(ctx, w, folder, job); err != nil {
+			return err
+		}
+	}
+	for _, size := range missing {
+		at := slices.IndexFunc(result.Files, func(f front.File) bool { return f.Size == asked[size] })
+		if at < 0 {
+			return fmt.Errorf("--sizes: the run in %s has no file of the size of %s: leave it out", folder, size)
+		}
+		if err := p.addSize(ctx, w, folder, job, size, result.Files[at]); err != nil {
+			return fmt.Errorf("%s: %w", size, err)
+		}
+	}
+	// The collection has the files now. The run can write its copies again from the bank.
+	for _, f := range result.Files {
+		if err := os.Remove(filepath.Join(folder, f.Path)); err != nil {
+			p.say("warning %s", oneLine(err))
+		}
+	}
+	return nil
+}
+
+// runSizes starts or resumes the run for some sizes, as the command run does, and returns its folder.
+// asked has each size as that command takes it.
+func (p *publication) runSizes(ctx context.Context, asked map[string]string) (folder string, err error) {
+	var result bytes.Buffer
+	inner := *p.session
+	inner.Stdout, inner.json, inner.models = &result, true, nil
+	defer inner.closeModels()
+	cmd := inner.runCommand()
+	cmd.SetContext(ctx)
+	values := map[string]string{"size": strings.Join(slices.Compact(slices.Sorted(maps.Values(asked))), ","), "resume": "true"}
+	p.flags.Visit(func(f *pflag.Flag) {
+		if slices.Contains(slices.Concat(recipeFlags, searchFlags, []string{"workers", "bank", "llama", "store"}), f.Name) {
+			values[f.Name] = p.value(f.Name)
+		}
+	})
+	values["model"], inner.cache = p.model, p.cache
+	if p.search() == "" {
+		values["quick"] = "true"
+	} else if values["budget"] == "" { // or a run that stopped at its first files would keep its small one
+		values["budget"] = fmt.Sprint(int64(jobs.NoBudget))
+	}
+	for name, value := range values {
+		if err := cmd.Flags().Set(name, value); err != nil {
+			return "", usagef("--%s: %w", name, err)
+		}
+	}
+	if err := cmd.RunE(cmd, nil); err != nil {
+		return "", inPublishWords(err, asked)
+	}
+	var r struct{ Folder string }
+	err = json.Unmarshal(result.Bytes(), &r)
+	return r.Folder, err
+}
+
+var (
+	runSizeFlag   = regexp.MustCompile(`--size\b`)
+	runResumeHint = regexp.MustCompile(`resume with: paretopress run .*`)
+)
+
+// inPublishWords returns the error of a run with the flags and sizes that the user gave to publish.
+func inPublishWords(err error, asked map[string]string) error {
+	text := runResumeHint.ReplaceAllString(runSizeFlag.ReplaceAllString(err.Error(), "--sizes"), "the same command goes on from there")
+	for size, bytes := range asked {
+		text = regexp.MustCompile(`\b`+bytes+`\b`).ReplaceAllString(text, size)
+	}
+	return rewordedError{err, text}
+}
+
+// step does a piece of work with a progress bar.
+func (p *publication) step(label string, do func(report payload.Reporter) error) error {
+	bar := p.newProgress()
+	defer bar.close()
+	err := do(func(now payload.Progress) { bar.report(label, now.Unit, now.Done, now.Total, now.Note) })
+	if err == nil {
+		bar.finish(label, "")
+	}
+	return err
+}
+
+// addSize measures a file of a run on held-out text and adds it to the collection. The run has checked
+// that the file computes what its point does, so the point is scored, which needs no second model.
+func (p *publication) addSize(ctx context.Context, w *evalworker.Workbench, folder string, job jobs.Run, size string, file front.File) error {
+	in, err := score.OfRun(folder, file.ID, score.Input{MaxWindows: p.maxWindows, Evaluator: job.Evaluator})
+	if err != nil {
+		return err
+	}
+	return p.step(size, func(report payload.Reporter) error {
+		var res score.Result
+		err := p.withLevels(ctx, folder, file.ID, func() (err error) {
+			res, err = w.ScoreModel(ctx, in, report.Noted("measure"))
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if res.KL == nil || res.PerToken == nil {
+			return errors.New("the evaluator has not compared it with the original")
+		}
+		f := collection.File{Size: size, Bits: res.Bits, KL: *res.KL, SameTop: res.PerToken.SameTop, Tokens: res.Tokens, Window: in.SeqLen, Search: p.search()}
+		return p.c.Add(f, filepath.Join(folder, file.Path), func(done, total int64) error {
+			report(payload.Progress{Done: done, Total: total, Unit: "bytes", Note: "write"})
+			return ctx.Err()
+		})
+	})
+}
+
+// addImportance adds the importance file that a run was given, or one of what it has calibrated on.
+func (p *publication) addImportance(ctx context.Context, w *evalworker.Workbench, folder string, job jobs.Run) error {
+	path := job.Imatrix
+	if path == "" {
+		stage, discard, err := durable.Stage(folder)
+		if err != nil {
+			return err
+		}
+		defer discard()
+		path = filepath.Join(stage, "imatrix.gguf")
+		err = p.step("imatrix", func(report payload.Reporter) error {
+			_, err := w.Importance(ctx, score.ImportanceInput{Folder: folder, Out: path}, report)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	return p.c.AddImportance(data)
+}

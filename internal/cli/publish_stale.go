@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/paretopress/paretopress/internal/collection"
+)
+
+// listStale lists the collections that are behind their base: of the given folders, or of all that
+// the data folder remembers. One that cannot be checked fails the command, after the others are listed.
+func (s *session) listStale(ctx context.Context, folders []string) error {
+	entries, err := s.collectionsIn(folders)
+	if err != nil {
+		return err
+	}
+	all, due, client := []collection.Status{}, 0, s.hub()
+	var failed []error
+	for _, e := range entries {
+		status, err := collection.Check(ctx, client, e)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			failed = append(failed, fmt.Errorf("%s: %w", e.Folder, err))
+		}
+		if all = append(all, status); status.Due() {
+			due++
+		}
+	}
+	if err := s.printStale(all); err != nil {
+		return err
+	}
+	switch {
+	case failed != nil || due > 0:
+		return errors.Join(failed...)
+	case len(all) == 0:
+		return fmt.Errorf("%w: %s knows no collection; name the folders of others after --stale", errNothingNew, s.data)
+	}
+	return fmt.Errorf("%w: no collection is behind its model (%d checked)", errNothingNew, len(all))
+}
+
+// collectionsIn returns the collections in the given folders or, without any, all that are known.
+func (s *session) collectionsIn(folders []string) (entries []collection.Entry, err error) {
+	if len(folders) == 0 {
+		return s.collections().List()
+	}
+	for _, folder := range folders {
+		if _, err := collection.ReadManifest(folder); errors.Is(err, fs.ErrNotExist) {
+			return nil, usagef("--stale: %s has no %s: give folders that publish wrote", folder, collection.ManifestFile)
+		}
+		if folder, err = filepath.Abs(folder); err != nil {
+			return nil, err
+		}
+		e, err := s.collections().Entry(folder)
+		if err != nil {
+			return nil, err
+		}
+		entries = append(entries, e)
+	}
+	return entries, nil
+}
+
+// printStale prints the collections that are due, each with the command that updates it; as JSON, all.
+func (s *session) printStale(all []collection.Status) error {
+	if s.json {
+		return s.printJSON(all)
+	}
+	for _, c := range all {
+		switch c.State {
+		case collection.Stale:
+			s.printf("%s  %s has moved from %.12s to %.12s\n", c.Folder, c.Base, c.Commit, c.Latest)
+		case collection.Unfinished:
+			s.printf("%s  is unfinished\n", c.Folder)
+		default:
+			continue
+		}
+		s.printf("  %s\n", cmp.Or(c.Command, "the publish command that made it updates it"))
+	}
+	return nil
+}

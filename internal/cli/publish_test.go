@@ -1,0 +1,153 @@
+package cli
+
+import (
+	"encoding/json"
+	"maps"
+	"math"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/paretopress/paretopress/internal/hub/hubtest"
+	"github.com/paretopress/paretopress/internal/modeltest"
+)
+
+// publishHub returns a hub with a tiny model as o/tiny, the model's files, and an environment with a
+// token for that hub.
+func publishHub(t *testing.T) (server *hubtest.Server, files, env map[string]string) {
+	t.Helper()
+	files = map[string]string{"README.md": "---\nlicense: mit\ntags: [safetensors, chat]\n---\n", "LICENSE": "MIT"}
+	folder := modeltest.Folder(t)
+	for _, name := range []string{"config.json", "model.safetensors", "tokenizer.json"} {
+		data, err := os.ReadFile(filepath.Join(folder, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		files[name] = string(data)
+	}
+	server, env = hubtest.New(t), dataEnv(t)
+	server.Token, server.PartBytes = "hf_token", 8000
+	server.Commit("o/tiny", files)
+	maps.Copy(env, map[string]string{"HF_ENDPOINT": server.Hub.URL, "HF_HOME": t.TempDir(), "HF_TOKEN": server.Token})
+	return server, files, env
+}
+
+// TestPublish follows a collection from its first night to the one on which its base has changed.
+func TestPublish(t *testing.T) {
+	server, files, env := publishHub(t)
+	out, text := filepath.Join(t.TempDir(), "tiny-GGUF"), filepath.Join(t.TempDir(), "prose.txt")
+	if err := os.WriteFile(text, modeltest.Prose(64*32), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	command := []string{"publish", "hf:o/tiny", "--out", out, "--text", text, "--numerics", "exact", "--json"}
+	publish := func(code int, more ...string) (r publishReport) {
+		t.Helper()
+		res := call(t, env, append(command, more...)...)
+		if err := json.Unmarshal([]byte(res.out), &r); err != nil || res.code != code {
+			t.Fatalf("%v: exit code %d, want %d: %v\n%s", more, res.code, code, err, res.err)
+		}
+		return r
+	}
+	stale := func(code int, want string) {
+		t.Helper()
+		if r := call(t, env, "publish", "--stale"); r.code != code || !strings.Contains(r.out, want) {
+			t.Errorf("--stale: exit code %d, want %d and %q: %s%s", r.code, code, want, r.out, r.err)
+		}
+	}
+
+	first := publish(exitOK, "--sizes", "Q4_K_M,26kB", "--context", "32")
+	if len(first.Files) != 2 || first.Files[0].Bytes > 26_000 || first.Files[1].KL.Value >= first.Files[0].KL.Value || first.Context.Tokens != 32 {
+		t.Fatalf("%+v", first)
+	}
+	if slices.ContainsFunc(server.Requests(), func(r hubtest.Request) bool { return r.Method == http.MethodPost || r.Method == http.MethodPut }) {
+		t.Error("something was sent without --upload")
+	}
+	scored := object(t, env, "eval", filepath.Join(out, "tiny-Q4_K_M.gguf"), "--teacher", "hf:o/tiny", "--text", text, "--part", "held-out")
+	if kl := first.Files[1].KL.Value; math.Abs(scored["kl"].(float64)-kl) > 1e-3*kl {
+		t.Errorf("the README says KL %v, and the file has %v", kl, scored["kl"])
+	}
+	publish(exitNothingNew)
+	stale(exitNothingNew, "")
+
+	if r := publish(exitOK, "--upload", "me/tiny-GGUF"); len(r.Made) != 0 || r.Upload.Commit == "" {
+		t.Errorf("the upload made %v: %+v", r.Made, r.Upload)
+	}
+	there := server.Files("me/tiny-GGUF")
+	if names := slices.Sorted(maps.Keys(there)); strings.Join(names, " ") != ".gitattributes LICENSE README.md paretopress.json sizes.png tiny-26kB.gguf tiny-Q4_K_M.gguf tiny-imatrix.gguf" {
+		t.Errorf("the hub has %v", names)
+	}
+	for name, content := range there {
+		if strings.Contains(content, filepath.Dir(filepath.Dir(text))) || strings.Contains(content, server.Token) {
+			t.Errorf("%s has a path of this machine or the token", name)
+		}
+	}
+	if !strings.HasPrefix(there["README.md"], "---\nbase_model: o/tiny\nbase_model_relation: quantized\nlicense: mit\n") || !strings.Contains(there["README.md"], "-hf me/tiny-GGUF") {
+		t.Errorf("README:\n%s", there["README.md"])
+	}
+	publish(exitNothingNew, "--upload", "me/tiny-GGUF")
+
+	server.SetHook(func(w http.ResponseWriter, _ *http.Request) bool {
+		w.Header().Set("Retry-After", "3600") // more than is waited for
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return true
+	})
+	publish(exitLater)
+	stale(exitLater, "")
+	server.SetHook(nil)
+
+	files["README.md"] += "A new line in the card changes no file but ours.\n"
+	commit := server.Commit("o/tiny", files)
+	stale(exitOK, "--upload me/tiny-GGUF")
+	server.Received()
+	if r := publish(exitOK, "--upload", "me/tiny-GGUF"); len(r.Made) != 2 || r.Base.Commit != commit || server.Received() != 0 {
+		t.Errorf("after a new commit: made %v of %s, %+v", r.Made, r.Base.Commit, r.Upload)
+	}
+	stale(exitNothingNew, "")
+}
+
+// TestPublishBadCalls checks that mistakes are named in one line, before the model is downloaded.
+func TestPublishBadCalls(t *testing.T) {
+	server, _, env := publishHub(t)
+	taken := t.TempDir()
+	if err := os.WriteFile(filepath.Join(taken, "thesis.tex"), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		flags, token string
+		code         int
+		want         string
+	}{
+		{"--sizes Q4_K_X", server.Token, exitUsage, "--sizes: \"Q4_K_X\" is neither"},
+		{"--pattern model.gguf", server.Token, exitUsage, "--pattern: \"model.gguf\" has no {size}"},
+		{"--pattern ../{size}.gguf", server.Token, exitUsage, "has a path in it"},
+		{"--split 1kB", server.Token, exitUsage, "--split"},
+		{"--context many", server.Token, exitUsage, "--context"},
+		{"--text nowhere.txt --upload me/x", server.Token, exitUsage, "--text"},
+		{"--private", server.Token, exitUsage, "--upload"},
+		{"--stale", server.Token, exitUsage, "leave out --out"},
+		{"--out", server.Token, exitUsage, "has thesis.tex, which publish did not write"},
+		{"--upload tiny", server.Token, exitUsage, "--upload: \"tiny\" is not a repository"},
+		{"--upload o/tiny", server.Token, exitUsage, "--upload: o/tiny has files that publish did not put there"},
+		{"--upload me/x", "", exitFailed, "--upload: me/x: there is no token: set HF_TOKEN"},
+		{"--upload me/x", "hf_old", exitFailed, "HF_TOKEN is not accepted"},
+	} {
+		out := filepath.Join(t.TempDir(), "new")
+		args := append([]string{"publish", "hf:o/tiny", "--out", out}, strings.Fields(c.flags)...)
+		if c.flags == "--out" {
+			args = []string{"publish", "hf:o/tiny", "--out", taken}
+		}
+		env["HF_TOKEN"] = c.token
+		if r := call(t, env, args...); r.code != c.code || !strings.Contains(r.err, c.want) || strings.Count(r.err, "\n") != 1 {
+			t.Errorf("%s: exit code %d, %q; want %d and %q", c.flags, r.code, r.err, c.code, c.want)
+		}
+		if _, err := os.Stat(out); err == nil || server.Files("me/x") != nil {
+			t.Errorf("%s has left a folder or a repository", c.flags)
+		}
+		if slices.ContainsFunc(server.Requests(), func(r hubtest.Request) bool { return strings.Contains(r.Path, "/resolve/") }) {
+			t.Errorf("%s has begun the download", c.flags)
+		}
+	}
+}
