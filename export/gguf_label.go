@@ -7,13 +7,14 @@ import (
 	"github.com/paretopress/paretopress/model/gguf"
 )
 
-// Label is what the keys of a published GGUF file say about it, to the hub and to runtimes that list
-// models. The keys: https://github.com/ggml-org/ggml/blob/master/docs/gguf.md#general
+// Label is what the keys of a published GGUF file say about it, to the hub and to runtimes that
+// list models. The keys: https://github.com/ggml-org/ggml/blob/master/docs/gguf.md#general
 type Label struct {
 	Name   string // of the model
 	Origin Origin
 	// Preset is the preset of llama.cpp that the file is named after, or empty. It becomes
-	// general.file_type, which programs show as the file's quantization and which no loader depends on.
+	// general.file_type, which programs show as the file's quantization and which no loader depends
+	// on.
 	Preset string
 }
 
@@ -23,8 +24,8 @@ var presetFileTypes = map[string]uint32{
 	"IQ2_XXS": 19, "IQ2_XS": 20, "IQ3_XS": 22, "IQ3_XXS": 23, "IQ1_S": 24, "IQ4_NL": 25, "IQ3_S": 26, "IQ3_M": 27, "IQ2_S": 28, "IQ2_M": 29, "IQ4_XS": 30, "IQ1_M": 31,
 }
 
-// sourceKeys are the beginnings of keys that say who made a GGUF file, how, and where it is. They do
-// not hold for a file that is made from it.
+// sourceKeys are the beginnings of keys that say who made a GGUF file, how, and where it is. They
+// do not hold for a file that is made from it.
 var sourceKeys = []string{"general.quantized_by", "general.url", "general.repo_url", "general.uuid", "general.doi", "general.license", "quantize."}
 
 // apply returns metadata with the label's keys instead of the source's.
@@ -59,8 +60,8 @@ func (l Label) apply(meta gguf.Metadata) gguf.Metadata {
 func (l Label) Bytes() int64 { return int64(len(gguf.Header(l.apply(nil), nil))) }
 
 // Relabel copies a GGUF model to path, where there must be no file, with the keys of a label. Its
-// tensors stay as they are, byte for byte. Of the options, Split and Progress are used; without Split
-// the copy is one file.
+// tensors stay as they are, byte for byte. Of the options, Split and Progress are used; without
+// Split the copy is one file.
 func Relabel(path string, ck *model.Checkpoint, l Label, o GGUFOptions) (GGUFResult, error) {
 	if err := CheckVacant(path); err != nil {
 		return GGUFResult{}, err

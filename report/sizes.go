@@ -43,8 +43,9 @@ func WriteSizes(w io.Writer, title string, sizes []Size) error {
 	if sizes[len(sizes)-1].Bytes >= 1e9 {
 		unit, bytes = "GB", 1e9
 	}
-	// A long label on a logarithmic axis makes gonum/plot shrink the plot, so the title explains it.
-	p := newPlot(title+": distance from the original, lower is better", "file size, "+unit, "KL")
+	// A long label on a logarithmic axis makes gonum/plot shrink the plot, so the title explains
+	// it.
+	p := newPlot(title+"\ndistance from the original: lower is better", "file size, "+unit, "KL")
 	p.X.Tick.Marker, p.Y.Tick.Marker = linearTicks{}, sparseLogTicks{}
 	var points measured
 	for _, s := range sizes {
@@ -85,6 +86,7 @@ func WriteSizes(w io.Writer, title string, sizes []Size) error {
 		bound := plotter.NewFunction(func(float64) float64 { return objective.AsGood })
 		bound.Color, bound.Width, bound.Dashes = palette[2], vg.Points(1.2), []vg.Length{vg.Points(4), vg.Points(3)}
 		p.Add(bound)
+		p.Y.Max = max(p.Y.Max, objective.AsGood*math.Pow(p.Y.Max/p.Y.Min, 0.12)) // room for the legend
 		p.Legend.Top, p.Legend.TextStyle.Font.Size = true, font.Points(10)
 		p.Legend.Add("below: "+objective.Closeness(0), bound)
 	}

@@ -118,8 +118,8 @@ type publishReport struct {
 	Upload *hub.Uploaded       `json:"upload,omitempty"`
 }
 
-// publish checks all that can be checked at once, brings the folder up to date, and uploads it if it
-// is told to.
+// publish checks all that can be checked at once, brings the folder up to date, and uploads it if
+// it is told to.
 func (p *publication) publish(ctx context.Context) error {
 	if err := p.checkFlags(); err != nil {
 		return err

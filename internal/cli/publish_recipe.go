@@ -139,8 +139,8 @@ func (p *publication) openFolder(folder string) (err error) {
 	return nil
 }
 
-// withoutFolders returns the last elements of paths, with commas between them: what is published says
-// nothing of this machine.
+// withoutFolders returns the last elements of paths, with commas between them: what is published
+// says nothing of this machine.
 func withoutFolders(paths ...string) string {
 	var names []string
 	for _, path := range paths {

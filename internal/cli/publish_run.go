@@ -116,8 +116,8 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 	return nil
 }
 
-// runSizes starts or resumes the run for some sizes, as the command run does, and returns its folder.
-// asked has each size as that command takes it.
+// runSizes starts or resumes the run for some sizes, as the command run does, and returns its
+// folder. asked has each size as that command takes it.
 func (p *publication) runSizes(ctx context.Context, asked map[string]string) (folder string, err error) {
 	var result bytes.Buffer
 	inner := *p.session
@@ -175,8 +175,9 @@ func (p *publication) step(label string, do func(report payload.Reporter) error)
 	return err
 }
 
-// addSize measures a file of a run on held-out text and adds it to the collection. The run has checked
-// that the file computes what its point does, so the point is scored, which needs no second model.
+// addSize measures a file of a run on held-out text and adds it to the collection. The run has
+// checked that the file computes what its point does, so the point is scored, which needs no second
+// model.
 func (p *publication) addSize(ctx context.Context, w *evalworker.Workbench, folder string, job jobs.Run, size string, file front.File) error {
 	in, err := score.OfRun(folder, file.ID, score.Input{MaxWindows: p.maxWindows, Evaluator: job.Evaluator})
 	if err != nil {

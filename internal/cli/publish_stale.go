@@ -12,7 +12,8 @@ import (
 )
 
 // listStale lists the collections that are behind their base: of the given folders, or of all that
-// the data folder remembers. One that cannot be checked fails the command, after the others are listed.
+// the data folder remembers. One that cannot be checked fails the command, after the others are
+// listed.
 func (s *session) listStale(ctx context.Context, folders []string) error {
 	entries, err := s.collectionsIn(folders)
 	if err != nil {
@@ -65,7 +66,8 @@ func (s *session) collectionsIn(folders []string) (entries []collection.Entry, e
 	return entries, nil
 }
 
-// printStale prints the collections that are due, each with the command that updates it; as JSON, all.
+// printStale prints the collections that are due, each with the command that updates it; as JSON,
+// all.
 func (s *session) printStale(all []collection.Status) error {
 	if s.json {
 		return s.printJSON(all)

@@ -15,8 +15,8 @@ import (
 	"github.com/paretopress/paretopress/internal/modeltest"
 )
 
-// publishHub returns a hub with a tiny model as o/tiny, the model's files, and an environment with a
-// token for that hub.
+// publishHub returns a hub with a tiny model as o/tiny, the model's files, and an environment with
+// a token for that hub.
 func publishHub(t *testing.T) (server *hubtest.Server, files, env map[string]string) {
 	t.Helper()
 	files = map[string]string{"README.md": "---\nlicense: mit\ntags: [safetensors, chat]\n---\n", "LICENSE": "MIT"}

@@ -7,8 +7,9 @@ import (
 	"github.com/paretopress/paretopress/objective"
 )
 
-// memories are the sizes of graphics cards, in GB, that the README gives advice for. They are counted
-// as 10^9 bytes, and a card of "8 GB" has 8 GiB, which leaves 7 % for the driver and the desktop.
+// memories are the sizes of graphics cards, in GB, that the README gives advice for. They are
+// counted as 10^9 bytes, and a card of "8 GB" has 8 GiB, which leaves 7 % for the driver and the
+// desktop.
 var memories = []int{8, 12, 16, 24}
 
 // Advice says which size to take for an amount of memory.
@@ -18,8 +19,8 @@ type Advice struct {
 	Bytes    int64  `json:"bytes,omitempty"` // that it needs with the collection's context
 }
 
-// Advice returns the size to take for 8, 12, 16 and 24 GB: of the files that fit beside the context,
-// the smallest that is as good as the original or, if none is, the closest one.
+// Advice returns the size to take for 8, 12, 16 and 24 GB: of the files that fit beside the
+// context, the smallest that is as good as the original or, if none is, the closest one.
 func (m Manifest) Advice() []Advice {
 	var all []Advice
 	for _, gb := range memories {

@@ -1,6 +1,6 @@
-// Package collection keeps a folder that is ready for the Hugging Face hub: GGUF files of one model in
-// several sizes, an importance file, a README with a picture, and the manifest from which the README
-// is derived.
+// Package collection keeps a folder that is ready for the Hugging Face hub: GGUF files of one model
+// in several sizes, an importance file, a README with a picture, and the manifest from which the
+// README is derived.
 //
 //	c, err := collection.Open(folder)
 //	c.Recipe = recipe
@@ -9,7 +9,7 @@
 //	}
 //	changed, err := c.Finish()
 //
-// The manifest is published with the files, so it names no path of this machine. Every step leaves a
-// folder that [Open] accepts, wherever a crash ends it. Compressing and measuring belong to runs, and
-// the hub's protocol to package hub.
+// The manifest is published with the files, so it names no path of this machine. Every step leaves
+// a folder that [Open] accepts, wherever a crash ends it. Compressing and measuring belong to runs,
+// and the hub's protocol to package hub.
 package collection

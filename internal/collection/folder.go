@@ -21,8 +21,9 @@ import (
 	"github.com/paretopress/paretopress/report"
 )
 
-// Collection is a folder with its manifest. Changes of the manifest's fields reach the disk with the
-// next file that is added, or with [Collection.Finish]. One process at a time may change a folder.
+// Collection is a folder with its manifest. Changes of the manifest's fields reach the disk with
+// the next file that is added, or with [Collection.Finish]. One process at a time may change a
+// folder.
 type Collection struct {
 	Manifest
 	Folder string
@@ -30,9 +31,9 @@ type Collection struct {
 	changed bool // something was written since Open
 }
 
-// Open reads a folder, which need not exist, and writes nothing. A size whose file was removed is no
-// longer part of the collection. The error names a file that is not the collection's or that somebody
-// has changed; hidden files, such as .git, are ignored.
+// Open reads a folder, which need not exist, and writes nothing. A size whose file was removed is
+// no longer part of the collection. The error names a file that is not the collection's or that
+// somebody has changed; hidden files, such as .git, are ignored.
 func Open(folder string) (*Collection, error) {
 	c := &Collection{Folder: folder, Manifest: Manifest{Version: version}}
 	if info, err := os.Stat(folder); err == nil && !info.IsDir() {
@@ -82,8 +83,8 @@ func (m Manifest) Names() []string {
 	return names
 }
 
-// drop takes the size or the extra with a file of the given name out of the manifest. Its files become
-// loose.
+// drop takes the size or the extra with a file of the given name out of the manifest. Its files
+// become loose.
 func (c *Collection) drop(name string) {
 	c.Files = slices.DeleteFunc(c.Files, func(f File) bool {
 		has := slices.ContainsFunc(f.Parts, func(p Part) bool { return p.Name == name })
@@ -98,9 +99,9 @@ func (c *Collection) drop(name string) {
 	c.Loose = union(c.Loose, []string{name})
 }
 
-// Add copies the GGUF file at source into the collection, with the recipe's name, keys and split, in
-// place of an earlier file of that size. f has the size and the measurements; Add fills in the rest.
-// progress, which may be nil, is as in [export.GGUFOptions].
+// Add copies the GGUF file at source into the collection, with the recipe's name, keys and split,
+// in place of an earlier file of that size. f has the size and the measurements; Add fills in the
+// rest. progress, which may be nil, is as in [export.GGUFOptions].
 func (c *Collection) Add(f File, source string, progress func(done, total int64) error) error {
 	ck, err := model.OpenAny(source)
 	if err != nil {
@@ -209,8 +210,8 @@ func (c *Collection) CheckRoom(bytes int64) error {
 	return cmp.Or(err, durable.CheckSpace(c.path(ManifestFile), bytes))
 }
 
-// moveIn moves files from a stage into the folder, in place of the loose ones. The manifest names them
-// before they arrive, so that after a crash they are not taken for somebody else's.
+// moveIn moves files from a stage into the folder, in place of the loose ones. The manifest names
+// them before they arrive, so that after a crash they are not taken for somebody else's.
 func (c *Collection) moveIn(stage string, parts ...Part) error {
 	for _, p := range parts {
 		c.drop(p.Name)
@@ -258,8 +259,8 @@ func (c *Collection) update(name string, data []byte) error {
 }
 
 // Finish writes the README, its picture and the manifest of a collection that has at least one size
-// and misses none, and removes extras of an earlier recipe. It reports whether anything in the folder
-// has changed since [Open].
+// and misses none, and removes extras of an earlier recipe. It reports whether anything in the
+// folder has changed since [Open].
 func (c *Collection) Finish() (changed bool, err error) {
 	for _, e := range slices.Clone(c.Extras) {
 		if e.Recipe != c.digest() {

@@ -37,8 +37,8 @@ func sourceFile(t *testing.T) string {
 
 var testRecipe = Recipe{Base: Base{Name: "n", Ref: "hf:o/n", Commit: strings.Repeat("a", 40)}, Pattern: DefaultPattern}
 
-// fill brings a folder up to date as publish does, and returns the sizes that it has added. kl is the
-// divergence of every file; with 0 no picture is drawn, which is much faster.
+// fill brings a folder up to date as publish does, and returns the sizes that it has added. kl is
+// the divergence of every file; with 0 no picture is drawn, which is much faster.
 func fill(folder, source string, r Recipe, kl float64, sizes ...string) (added []string, changed bool, err error) {
 	c, err := Open(folder)
 	if err != nil {
@@ -60,8 +60,8 @@ func fill(folder, source string, r Recipe, kl float64, sizes ...string) (added [
 	return added, changed, err
 }
 
-// checkFolder checks that a folder has exactly the files to upload, with the digests that it claims,
-// and returns their names.
+// checkFolder checks that a folder has exactly the files to upload, with the digests that it
+// claims, and returns their names.
 func checkFolder(t *testing.T, folder string) (names []string) {
 	t.Helper()
 	c, err := Open(folder)
@@ -109,8 +109,8 @@ func TestOnlyWhatIsMissingIsAdded(t *testing.T) {
 	}
 }
 
-// TestCrashAtEveryStep fails each step on disk in turn, and all that follow it, while a collection is
-// made again for a new commit.
+// TestCrashAtEveryStep fails each step on disk in turn, and all that follow it, while a collection
+// is made again for a new commit.
 func TestCrashAtEveryStep(t *testing.T) {
 	source, newer := sourceFile(t), testRecipe
 	newer.Base.Commit, newer.Origin.License = strings.Repeat("b", 40), "mit"

@@ -33,8 +33,8 @@ type Manifest struct {
 	Loose []string `json:"loose,omitempty"`
 }
 
-// Recipe is what the content of the files depends on. A file that was made by another recipe is made
-// again.
+// Recipe is what the content of the files depends on. A file that was made by another recipe is
+// made again.
 type Recipe struct {
 	Base     Base              `json:"base"`
 	Origin   export.Origin     `json:"origin"`
@@ -114,7 +114,8 @@ type Extra struct {
 	Recipe     string `json:"recipe"`               // as of a [File]
 }
 
-// ReadManifest reads the manifest of a folder. If there is none, the error matches [fs.ErrNotExist].
+// ReadManifest reads the manifest of a folder. If there is none, the error matches
+// [fs.ErrNotExist].
 func ReadManifest(folder string) (m Manifest, err error) {
 	path := filepath.Join(folder, ManifestFile)
 	if err := durable.ReadJSON(path, &m); err != nil {

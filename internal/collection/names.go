@@ -41,8 +41,8 @@ func ParseSizes(list string) ([]string, error) {
 
 var sizeWithUnit = regexp.MustCompile(`^[0-9.]+[KMGT]I?B?$`)
 
-// Pattern is the name of a collection's files, with {size} for the size and, if it is wanted, {model}
-// for the name of the model.
+// Pattern is the name of a collection's files, with {size} for the size and, if it is wanted,
+// {model} for the name of the model.
 type Pattern string
 
 // DefaultPattern gives the names by which the hub, llama.cpp, Ollama and LM Studio find a size.
@@ -85,8 +85,8 @@ var (
 	typeSuffix = regexp.MustCompile(`(?i)[-._](b?f16|fp16|fp?32|i?q\d(_[0-9a-z]+)+)$`)
 )
 
-// ModelName returns what {model} stands for, given the name of a repository, a folder or a GGUF file.
-// A file's own type is left out: programs that find F16 in a name take the file for that.
+// ModelName returns what {model} stands for, given the name of a repository, a folder or a GGUF
+// file. A file's own type is left out: programs that find F16 in a name take the file for that.
 func ModelName(source string) string {
 	if prefix, _, _, ok := gguf.ParsePartName(source); ok {
 		source = prefix + ".gguf"

@@ -243,7 +243,8 @@ func (p *page) digests() {
 	p.line("")
 }
 
-// KLText returns the KL divergence with three digits that count, and its standard error if it has one.
+// KLText returns the KL divergence with three digits that count, and its standard error if it has
+// one.
 func (f File) KLText() string {
 	decimals := 4
 	if f.KL.Value > 0 {

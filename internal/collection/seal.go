@@ -11,8 +11,8 @@ import (
 	"github.com/paretopress/paretopress/internal/durable"
 )
 
-// Publishers add to their READMEs. The generated text therefore ends with a seal, a comment with its
-// digest: what follows the seal is kept, and a change before it is noticed instead of lost.
+// Publishers add to their READMEs. The generated text therefore ends with a seal, a comment with
+// its digest: what follows the seal is kept, and a change before it is noticed instead of lost.
 
 // seal matches that comment.
 var seal = regexp.MustCompile(`(?m)^<!-- paretopress [0-9a-f]{12}: .*-->$\n?`)

@@ -96,8 +96,8 @@ type Status struct {
 // Due reports whether the collection's command has work to do.
 func (s Status) Due() bool { return s.State == Stale || s.State == Unfinished }
 
-// Check asks the hub whether the base of a collection has a newer commit. With an error the state is
-// [Unknown].
+// Check asks the hub whether the base of a collection has a newer commit. With an error the state
+// is [Unknown].
 func Check(ctx context.Context, client *hub.Client, e Entry) (Status, error) {
 	s := Status{Entry: e, State: Unknown}
 	m, err := ReadManifest(e.Folder)

@@ -39,9 +39,9 @@
 //
 // # Uploads
 //
-// [Client.OpenDestination] creates a repository and checks the token; [Destination.Upload] sends large
-// files by Git LFS, whole or in parts, and then commits all files at once. It keeps no state on
-// disk: the hub says which content it has.
+// [Client.OpenDestination] creates a repository and checks the token; [Destination.Upload] sends
+// large files by Git LFS, whole or in parts, and then commits all files at once. It keeps no state
+// on disk: the hub says which content it has.
 //
 // Requests and headers: https://huggingface.co/docs/huggingface_hub/guides/manage-cache and the
 // client's source.

@@ -81,8 +81,8 @@ type Uploaded struct {
 }
 
 // Upload puts files on the branch main in one commit, whose title is summary. It removes none.
-// Content that the hub has, even from an upload that never got to its commit, is not sent again, and
-// if no file differs there is no commit. report, which may be nil, is called often, from any
+// Content that the hub has, even from an upload that never got to its commit, is not sent again,
+// and if no file differs there is no commit. report, which may be nil, is called often, from any
 // goroutine, and must be fast. Errors are as for [Client.OpenDestination].
 func (d *Destination) Upload(ctx context.Context, files []File, summary string, report func(Progress)) (Uploaded, error) {
 	out, err := d.begin(report).run(ctx, files, summary)

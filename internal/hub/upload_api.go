@@ -118,8 +118,8 @@ func (u upload) branchURL(operation string) string {
 }
 
 // post sends values as JSON, one on each line, and decodes the response into answer unless that is
-// nil. With authorize the token goes along, but only if the address is the hub's own: some addresses
-// come from the hub's answers and lead to other hosts.
+// nil. With authorize the token goes along, but only if the address is the hub's own: some
+// addresses come from the hub's answers and lead to other hosts.
 func (u upload) post(ctx context.Context, at, mediaType string, authorize bool, answer any, values ...any) error {
 	var body bytes.Buffer
 	for _, v := range values {

@@ -15,8 +15,8 @@ import (
 type File struct {
 	Name string // in the repository, with slashes
 	Path string // on this machine
-	// SHA256 is the digest of the content in hexadecimal, if the caller knows it. A file that the hub
-	// has is then not read at all, and one that is to be sent must still have this digest.
+	// SHA256 is the digest of the content in hexadecimal, if the caller knows it. A file that the
+	// hub has is then not read at all, and one that is to be sent must still have this digest.
 	SHA256 string
 }
 
@@ -95,7 +95,8 @@ func (f *localFile) sum(ctx context.Context, h hash.Hash) (string, error) {
 	return hex.EncodeToString(h.Sum(nil)), nil
 }
 
-// watchedReader tells seen how many bytes each read has returned. An error of seen ends the reading.
+// watchedReader tells seen how many bytes each read has returned. An error of seen ends the
+// reading.
 type watchedReader struct {
 	r    io.Reader
 	seen func(n int) error

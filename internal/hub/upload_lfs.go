@@ -152,8 +152,8 @@ func (u upload) sendParts(ctx context.Context, f *localFile, t *transfer) error 
 // errNotReading cancels a request whose body the server has stopped taking.
 var errNotReading = errors.New("the server stopped receiving")
 
-// put sends n bytes of a file, from an offset, to a signed address and returns their entity tag. The
-// signature is all the authorization that the request has.
+// put sends n bytes of a file, from an offset, to a signed address and returns their entity tag.
+// The signature is all the authorization that the request has.
 func (u upload) put(ctx context.Context, at string, file io.ReaderAt, from, n int64) (tag string, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

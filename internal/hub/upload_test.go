@@ -176,7 +176,8 @@ func TestUploadLeavesAStalledServer(t *testing.T) {
 	}
 }
 
-// TestUploadKeepsTheTokenAtTheHub lets the hub send every request that it can to its content server.
+// TestUploadKeepsTheTokenAtTheHub lets the hub send every request that it can to its content
+// server.
 func TestUploadKeepsTheTokenAtTheHub(t *testing.T) {
 	w, files := uploadHub(t)
 	files = files[1:2]

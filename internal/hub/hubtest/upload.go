@@ -42,8 +42,8 @@ func (s *Server) Received() int64 {
 	return n
 }
 
-// store answers the requests that have a signed address instead of a token, and reports whether r is
-// one: a whole file or a part on the content server, and the list of a file's parts on the hub.
+// store answers the requests that have a signed address instead of a token, and reports whether r
+// is one: a whole file or a part on the content server, and the list of a file's parts on the hub.
 func (s *Server) store(w http.ResponseWriter, r *http.Request, content bool) bool {
 	id := r.URL.Query().Get("oid")
 	switch {
