@@ -44,6 +44,15 @@ func (r Result) Lines() (lines [][2]string) {
 	return lines
 }
 
+// Summary returns the verdict with its main numbers, as one sentence about the file.
+func (r Result) Summary() string {
+	text := fmt.Sprintf("%s. Of %d greedy answers %d loop (original: %d)", r.Verdict, r.Prompts, r.File.Repeat, r.Original.Repeat)
+	if r.Length != nil {
+		text += fmt.Sprintf(", and they are %s times as long as the original's", r.Length.Text(2))
+	}
+	return fmt.Sprintf("%s; by %s.", text, r.Runtime)
+}
+
 // noiseText says what the runtime's noise is, if it has any.
 func (d Divergence) noiseText() string {
 	if d.Noise == 0 {
