@@ -17,9 +17,9 @@ import (
 )
 
 // smallJob is a search of the builtin model that takes a few seconds and passes through every
-// phase.
+// phase. It names its numerics, since on a CPU with bfloat16 the default depends on --store.
 var smallJob = []string{"--space", "sparsity", "--target", "sparsity=0.85", "--seq-len", "64", "--max-windows", "16",
-	"--calibration-tokens", "512", "--budget", "16000", "--seed", "7"}
+	"--calibration-tokens", "512", "--budget", "16000", "--seed", "7", "--numerics", "exact"}
 
 // jobWith returns smallJob with other values for some of its flags.
 func jobWith(flags ...string) []string {
