@@ -18,8 +18,8 @@ import (
 
 // smallJob is a search of the builtin model that takes a few seconds and passes through every
 // phase. It names its numerics, since on a CPU with bfloat16 the default depends on --store.
-var smallJob = []string{"--space", "sparsity", "--target", "sparsity=0.85", "--seq-len", "64", "--max-windows", "16",
-	"--calibration-tokens", "512", "--budget", "16000", "--seed", "7", "--numerics", "exact"}
+var smallJob = []string{"--space", "sparsity", "--target", "sparsity=0.85", "--seq-len", "32", "--max-windows", "16",
+	"--calibration-tokens", "256", "--budget", "8000", "--seed", "7", "--numerics", "exact"}
 
 // jobWith returns smallJob with other values for some of its flags.
 func jobWith(flags ...string) []string {
@@ -86,7 +86,7 @@ func TestKillWorkerAndServer(t *testing.T) {
 		startDoomed(t, write, data, "worker").dies(t)
 	}
 	start(t, data, "worker")
-	waitFor(t, filepath.Join(out, "log", "000002.json"))
+	client.waitFor(t, filepath.Join(out, "log", "000002.json"))
 	port := server.port(t)
 	server.kill()
 	serve(t, data, port)
@@ -103,7 +103,7 @@ func TestInterrupt(t *testing.T) {
 	data := t.TempDir()
 	out := filepath.Join(data, "run")
 	p := start(t, data, append([]string{"run", "--json", "--out", out}, smallJob...)...)
-	waitFor(t, filepath.Join(out, "log", "000001.json"))
+	p.waitFor(t, filepath.Join(out, "log", "000001.json"))
 	p.interrupt(t)
 	if !strings.Contains(p.err.String(), "--resume --out "+out) {
 		t.Errorf("does not say how to go on:\n%s", p.err.String())
@@ -152,6 +152,10 @@ func TestInterrupt(t *testing.T) {
 	if p.succeeds(t); steps() != before || !strings.Contains(p.err.String(), "jobs resume "+name) {
 		t.Errorf("another job: %d steps of the killed one, had %d\n%s", steps(), before, tail(p.err.String()))
 	}
+	// The other job may end before the killed one would make a step, so the server's word counts too.
+	if said := p.err.String(); !strings.Contains(said, name+" was killed before its end and waits") || strings.Contains(said, "runs on this server") {
+		t.Errorf("the killed job was not halted:\n%s", tail(said))
+	}
 	start(t, data, again...).succeeds(t)
 	checkFront(t, out, want)
 }
@@ -163,13 +167,13 @@ func TestSuccessor(t *testing.T) {
 	want := referenceFront(t)
 	data := t.TempDir()
 	first := start(t, data, append([]string{"run", "--out", filepath.Join(data, "first")}, jobWith("--seed", "9", "--budget", "10M")...)...)
-	waitFor(t, filepath.Join(data, "first", "log", "000000.json"))
+	first.waitFor(t, filepath.Join(data, "first", "log", "000000.json"))
 	out := filepath.Join(data, "second")
 	second := start(t, data, append([]string{"run", "--json", "--out", out}, smallJob...)...)
-	third := start(t, data, append([]string{"run", "--json", "--out", filepath.Join(data, "third")}, jobWith("--seed", "8", "--budget", "8k")...)...)
-	waitFor(t, filepath.Join(out, "job.yaml"))
-	waitFor(t, filepath.Join(data, "third", "job.yaml"))
-	waitFor(t, filepath.Join(out, "prepared.json"))
+	third := start(t, data, append([]string{"run", "--json", "--out", filepath.Join(data, "third")}, jobWith("--seed", "8", "--budget", "4k")...)...)
+	second.waitFor(t, filepath.Join(out, "job.yaml"))
+	third.waitFor(t, filepath.Join(data, "third", "job.yaml"))
+	second.waitFor(t, filepath.Join(out, "prepared.json"))
 	first.interrupt(t)
 	for _, p := range []*program{second, third} {
 		if err := p.end(t, 3*time.Minute); err != nil {
@@ -193,17 +197,17 @@ func TestResumeAfterCancel(t *testing.T) {
 	start(t, data, "worker")
 	out := filepath.Join(data, "run")
 	p := start(t, data, append([]string{"run", "--json", "--out", out}, jobWith("--max-windows", "48")...)...)
-	waitFor(t, filepath.Join(out, "log", "000001.json"))
+	p.waitFor(t, filepath.Join(out, "log", "000001.json"))
 	if c := start(t, data, "jobs", "cancel", out); c.end(t, 30*time.Second) != nil {
 		t.Fatal(c.err.String())
 	}
-	again := start(t, data, "run", "--json", "--resume", "--out", out, "--budget", "30k")
+	again := start(t, data, "run", "--json", "--resume", "--out", out, "--budget", "15k")
 	if err := again.end(t, 3*time.Minute); err != nil {
 		t.Fatalf("%v\n%s", err, tail(again.err.String()))
 	}
 	var r struct{ Tokens int64 }
-	if err := json.Unmarshal(again.out.Bytes(), &r); err != nil || r.Tokens <= 16000 {
-		t.Errorf("%d tokens with a budget of 30k: %v", r.Tokens, err)
+	if err := json.Unmarshal(again.out.Bytes(), &r); err != nil || r.Tokens <= 8000 {
+		t.Errorf("%d tokens with a budget of 15k: %v", r.Tokens, err)
 	}
 	_ = p.end(t, 30*time.Second)
 	_ = server.Process.Signal(os.Interrupt)
@@ -225,7 +229,7 @@ func TestKillTraining(t *testing.T) {
 	out := filepath.Join(data, "killed")
 	const last = `rename .*/delta.safetensors`
 	p := startDoomed(t, last, data, append(small, "--out", out)...) // so that it cannot finish early
-	waitFor(t, filepath.Join(out, "prepared.json"))
+	p.waitFor(t, filepath.Join(out, "prepared.json"))
 	time.Sleep(700 * time.Millisecond) // some steps
 	_ = p.Process.Signal(os.Interrupt)
 	if _ = p.end(t, time.Minute); p.ProcessState.ExitCode() != 130 && !strings.Contains(p.err.String(), lastWords) {

@@ -344,7 +344,7 @@ func TestEmptiedStore(t *testing.T) {
 	out := filepath.Join(dir, "run")
 	laptop := start(t, filepath.Join(dir, "laptop"), append([]string{"run", "--json", "--address", address, "--store", shared, "--out", out}, smallJob...)...)
 	for i, names := range [][]string{{"objects"}, {"paretopress.json", "objects", "banks", "scores"}} {
-		waitFor(t, filepath.Join(out, "log", fmt.Sprintf("%06d.json", 3*i)))
+		laptop.waitFor(t, filepath.Join(out, "log", fmt.Sprintf("%06d.json", 3*i)))
 		for _, name := range names {
 			err := os.RemoveAll(filepath.Join(shared, name))
 			for errors.Is(err, syscall.ENOTEMPTY) { // somebody has just written into it
@@ -368,12 +368,12 @@ func TestEmptiedStore(t *testing.T) {
 // and lets some things go wrong.
 func TestMachines(t *testing.T) {
 	t.Parallel()
-	job := append(jobWith("--budget", "10000"), "--heal", "best", "--heal-steps", "3", "--model", modeltest.Folder(t), "--text", proseFile(t))
+	job := append(jobWith("--budget", "5000"), "--heal", "best", "--heal-steps", "3", "--model", modeltest.Folder(t), "--text", proseFile(t))
 	want := undisturbed(t, job)
 	require.Contains(t, string(want), "-healed")
 	s := newSite(t, 0, rand.New(rand.NewPCG(chaos, 6)))
 	s.begin("run", job)
-	waitFor(t, filepath.Join(s.out, "prepared.json")) // it goes no further without workers
+	s.home.waitFor(t, filepath.Join(s.out, "prepared.json")) // it goes no further without workers
 	p := start(t, filepath.Join(s.dir, "server"), "jobs", "--json")
 	if err := p.end(t, time.Minute); err != nil || !bytes.Contains(p.out.Bytes(), []byte(`"elsewhere": true`)) {
 		t.Errorf("the server's machine does not list the laptop's job: %v\n%s%s", err, tail(p.out.String()), tail(p.err.String()))

@@ -109,9 +109,9 @@ func TestHosts(t *testing.T) {
 	want := referenceFront(t)
 	bucket := storetest.BucketAt(t, h.listen("bucket", "9000"), nil)
 	dir := t.TempDir()
-	h.start("server", filepath.Join(dir, "server"), "server", "--ip", "0.0.0.0", "--workers", "0")
+	server := h.start("server", filepath.Join(dir, "server"), "server", "--ip", "0.0.0.0", "--workers", "0")
 	address := h.address("server") + ":7233"
-	waitFor(t, filepath.Join(dir, "server", "server.json"))
+	server.waitFor(t, filepath.Join(dir, "server", "server.json"))
 	for i := range 3 {
 		name := fmt.Sprint("worker", i)
 		worker := h.start(name, filepath.Join(dir, name), "worker", "--address", address, "--store", bucket)
@@ -128,7 +128,7 @@ func TestHosts(t *testing.T) {
 			t.Log(tail(laptop.err.String()))
 		}
 	})
-	waitFor(t, filepath.Join(out, "log", "000000.json"))
+	laptop.waitFor(t, filepath.Join(out, "log", "000000.json"))
 	h.ip("-n", h.name+"worker1", "link", "set", "eth0", "down")
 	time.Sleep(5 * time.Second)
 	h.ip("-n", h.name+"worker1", "link", "set", "eth0", "up")

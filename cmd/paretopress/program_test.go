@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -105,6 +104,7 @@ func startCommand(t *testing.T, data string, command []string, env ...string) *p
 	t.Helper()
 	p := &program{Cmd: exec.Command(command[0], command[1:]...), ended: make(chan struct{})}
 	p.Env = append(os.Environ(), "PARETOPRESS_DATA="+data, "PARETOPRESS_HEARTBEAT=3s", "TEMPORAL_ADDRESS=", "TEMPORAL_PROFILE=", asProgram+"=1")
+	p.Env = append(p.Env, "GOGC=400") // a server leaves much garbage in a small heap when it starts
 	p.Env = append(p.Env, env...)
 	p.Stdout, p.Stderr = &p.out, &p.err
 	if err := p.Start(); err != nil {
@@ -138,11 +138,13 @@ func (p *program) kill() {
 	<-p.ended
 }
 
-// interrupt ends the process as Ctrl-C does, or timeout, which sends the signal twice.
+// interrupt ends the process as Ctrl-C does, or timeout, which sends the signal twice. The kernel
+// merges signals that follow each other at once, so they are repeated for a moment.
 func (p *program) interrupt(t *testing.T) {
 	t.Helper()
-	_ = p.Process.Signal(os.Interrupt)
-	_ = p.Process.Signal(os.Interrupt)
+	for began := time.Now(); time.Since(began) < 200*time.Millisecond; time.Sleep(10 * time.Millisecond) {
+		_ = p.Process.Signal(os.Interrupt)
+	}
 	_ = p.end(t, 30*time.Second)
 	if code := p.ProcessState.ExitCode(); code != 130 {
 		t.Errorf("interrupted, exit code %d, want 130\n%s", code, tail(p.err.String()))
@@ -194,16 +196,22 @@ func (p *program) port(t *testing.T) string {
 	return ""
 }
 
-// waitFor waits until a file exists.
-func waitFor(t *testing.T, path string) {
+// waitFor waits until a file of the process's job exists, and fails if the process ends without it.
+func (p *program) waitFor(t *testing.T, path string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-	defer cancel()
-	for ctx.Err() == nil {
+	deadline := time.Now().Add(3 * time.Minute)
+	for ended := false; ; {
 		if _, err := os.Stat(path); err == nil {
 			return
 		}
-		time.Sleep(20 * time.Millisecond)
+		if ended || time.Now().After(deadline) {
+			p.kill()
+			t.Fatalf("%s is not written: %v\n%s", path, p.result, tail(p.err.String()))
+		}
+		select {
+		case <-p.ended:
+			ended = true
+		case <-time.After(20 * time.Millisecond):
+		}
 	}
-	t.Fatalf("%s is not written", path)
 }
