@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -89,11 +90,13 @@ func TestProducts(t *testing.T) {
 	}
 }
 
-// TestBenchSearch compares two methods on the builtin model, with a plot.
+// TestBenchSearch compares two methods on a tiny model, with a plot.
 func TestBenchSearch(t *testing.T) {
 	plot := filepath.Join(t.TempDir(), "curves.svg")
 	env := dataEnv(t)
-	args := []string{"bench", "search", "--methods", "guided,random", "--seeds", "2", "--seq-len", "16", "--max-windows", "24", "--calibration-tokens", "64",
+	tiny := modeltest.FolderOf(t, modeltest.Model{Layers: 2, Hidden: 64, Heads: 4, KVHeads: 2, HeadDim: 16, FFN: 64})
+	args := []string{"bench", "search", "--model", tiny, "--text", builtinText(t, 2000),
+		"--methods", "guided,random", "--seeds", "2", "--seq-len", "16", "--max-windows", "24", "--calibration-tokens", "64",
 		"--budget", "3000", "--held-out-windows", "2", "--bits", "2,4", "--quant-method", "rtn", "--plot", plot}
 	r := call(t, env, args...)
 	if r.code != 0 || !strings.Contains(r.out, "guided") || !strings.Contains(r.out, "random") || !strings.Contains(r.out, "uniform") {

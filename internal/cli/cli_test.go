@@ -4,11 +4,16 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"flag"
+	"log"
 	"math"
 	"net"
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -23,8 +28,19 @@ import (
 	"github.com/paretopress/paretopress/internal/builtin"
 	"github.com/paretopress/paretopress/internal/devserver/lease"
 	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/internal/llama/llamatest"
 	"github.com/paretopress/paretopress/level"
 )
+
+func TestMain(m *testing.M) {
+	llamatest.Serve()
+	debug.SetGCPercent(400) // a server leaves much garbage in a small heap when it starts
+	// Many tests wait for a server. The command line can say otherwise.
+	if err := flag.Set("test.parallel", strconv.Itoa(runtime.GOMAXPROCS(0)+1)); err != nil {
+		log.Fatal(err)
+	}
+	m.Run()
+}
 
 // result is what a command line printed and returned.
 type result struct {
@@ -422,6 +438,7 @@ func TestInterruptedInCall(t *testing.T) {
 
 // TestWorkerWaits starts a worker before its server.
 func TestWorkerWaits(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
 	r := callIn(ctx, dataEnv(t), "worker", "--wait", "--address", closedPort(t))

@@ -17,7 +17,7 @@ func TestRemovedRunAgain(t *testing.T) {
 	t.Parallel()
 	env := dataEnv(t)
 	out := filepath.Join(t.TempDir(), "out")
-	command := append(slices.Clone(tinyFile), "--out", out)
+	command := with(tinyRun(t), "30kB", "--out", out)
 	done := object(t, env, command...)
 	id, file := done["run"].(string), done["file"].(string)
 	remove := func() {
@@ -40,7 +40,7 @@ func TestRemovedRunAgain(t *testing.T) {
 	if again := object(t, env, append(command, "--quick")...); again["file"] != file {
 		t.Errorf("again: %v", again)
 	}
-	if info, err := os.Stat(file); err != nil || info.Size() < 1e6 {
+	if info, err := os.Stat(file); err != nil || info.Size() < 15e3 {
 		t.Errorf("the file was not replaced: %v, %v", info, err)
 	}
 	remove()
@@ -56,7 +56,7 @@ func TestRemovedRunAgain(t *testing.T) {
 // model and the user's notes in the folder of a finished one.
 func TestDiskIsFreed(t *testing.T) {
 	env := dataEnv(t)
-	quick := object(t, env, append(slices.Clone(tinyFile), "--quick")...)
+	quick := object(t, env, with(tinyFile, "--quick")...)
 	if answers, _ := quick["answers"].([]any); len(answers) != 1 || answers[0].(map[string]any)["file"] != quick["file"] {
 		t.Errorf("the answers of a quick run: %v", quick["answers"])
 	}

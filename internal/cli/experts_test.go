@@ -13,6 +13,7 @@ import (
 // TestExportExperts writes a mixture with fewer experts, which eval then compares with the
 // original, and refuses flags that do not fit in a line each.
 func TestExportExperts(t *testing.T) {
+	oneThread(t)
 	libraries, dir, env := llamatest.Libraries(t), t.TempDir(), dataEnv(t)
 	mixture, text := filepath.Join(dir, "m.gguf"), filepath.Join(dir, "text")
 	for path, data := range map[string][]byte{mixture: modeltest.Mixture().Bytes(), text: modeltest.Prose(2000)} {

@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -14,14 +15,17 @@ import (
 	"github.com/paretopress/paretopress/internal/modeltest"
 )
 
-func TestMain(m *testing.M) {
-	llamatest.Serve()
-	os.Exit(m.Run())
+// oneThread has the commands of a test compute on one thread. The threads of llama.cpp spin while
+// they wait for one another, which on a busy machine takes several times as long as the work.
+func oneThread(t *testing.T) {
+	before := runtime.GOMAXPROCS(1)
+	t.Cleanup(func() { runtime.GOMAXPROCS(before) })
 }
 
 // TestEvalLlama scores a mixture of experts, which only llama.cpp knows, without naming an evaluator,
 // and the builtin model with both.
 func TestEvalLlama(t *testing.T) {
+	oneThread(t)
 	libraries, dir := llamatest.Libraries(t), t.TempDir()
 	write := func(name string, data []byte) string {
 		path := filepath.Join(dir, name)
@@ -81,6 +85,7 @@ func TestBenchLlama(t *testing.T) {
 // TestLlamaFolderIsKept checks that commands find the libraries that an earlier one named, and that a
 // file is compared with its original where only llama.cpp knows both.
 func TestLlamaFolderIsKept(t *testing.T) {
+	oneThread(t)
 	libraries, dir, env := llamatest.Libraries(t), t.TempDir(), dataEnv(t)
 	write := func(name string, data []byte) string {
 		path := filepath.Join(dir, name)

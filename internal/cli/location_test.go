@@ -4,11 +4,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/modeltest"
 )
 
 // smallRun is the quickest run there is.
@@ -142,9 +142,9 @@ func TestIDs(t *testing.T) {
 // folder of its model, and that others are no obstacle.
 func TestOutOfTheUser(t *testing.T) {
 	t.Parallel()
-	env, dir := dataEnv(t), t.TempDir()
+	env, dir, text := dataEnv(t), t.TempDir(), builtinText(t, 3000)
 	source := filepath.Join(dir, "models", "m")
-	if r := call(t, env, "export", "--model", "builtin", "--format", "hf", "--out", source+"/", "--seq-len", "32", "--max-seqs", "1"); r.code != 0 {
+	if r := call(t, env, "export", "--model", modeltest.Folder(t), "--text", text, "--format", "hf", "--out", source+"/", "--seq-len", "32", "--max-seqs", "1"); r.code != 0 {
 		t.Fatal(r)
 	}
 	write := func(name string) string {
@@ -157,7 +157,6 @@ func TestOutOfTheUser(t *testing.T) {
 		}
 		return path
 	}
-	text := builtinText(t, 30000)
 	small := []string{"--seq-len", "32", "--max-windows", "8", "--dry-run", "--model", source, "--text", text}
 	for command, name := range map[string]string{"run": "report.html", "finetune": "checkpoint", "nas": "search/notes"} {
 		args := append([]string{command}, small...)
@@ -190,7 +189,7 @@ func TestMovedFolder(t *testing.T) {
 	t.Parallel()
 	env, dir := dataEnv(t), t.TempDir()
 	was, now := filepath.Join(dir, "was"), filepath.Join(dir, "now")
-	quick := object(t, env, append(slices.Clone(tinyFile), "--quick", "--out", was)...)
+	quick := object(t, env, with(tinyQuick(t), "30kB", "--out", was)...)
 	if err := os.Rename(was, now); err != nil {
 		t.Fatal(err)
 	}

@@ -9,13 +9,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/modeltest"
 )
 
-// TestNAS makes all steps on the builtin model, with a small budget, and gives the command again.
+// TestNAS makes all steps on a tiny model, with a small budget, and gives the command again.
 func TestNAS(t *testing.T) {
+	t.Parallel()
 	env := dataEnv(t)
-	text, out := builtinText(t, 60000), filepath.Join(t.TempDir(), "subnets")
-	args := []string{"nas", "--out", out, "--text", text, "--seq-len", "64", "--max-windows", "16", "--steps", "1", "--budget", "2000", "--widths", "256", "--groups", "1", "--objectives", "decode,kl"}
+	tiny := modeltest.FolderOf(t, modeltest.Model{Layers: 3, Hidden: 64, Heads: 4, KVHeads: 2, HeadDim: 16, FFN: 128})
+	text, out := builtinText(t, 4000), filepath.Join(t.TempDir(), "subnets")
+	args := []string{"nas", "--model", tiny, "--out", out, "--text", text, "--seq-len", "64", "--max-windows", "16", "--steps", "1", "--budget", "2000", "--widths", "64", "--groups", "1", "--objectives", "decode,kl"}
 	o := object(t, env, args...)
 	hasKeys(t, o, "run", "tokens", "seconds")
 	if o["folder"] != out || o["front"] != filepath.Join(out, "quantized", "front.json") || o["subnetworks"] != filepath.Join(out, "search", "front.json") {
@@ -39,7 +42,7 @@ func TestNAS(t *testing.T) {
 	if share := subnet["parameters"].(float64) / model["parameters"].(float64); share < 0.5 || share > 0.7 {
 		t.Errorf("the subnetwork that was quantized has %v of the parameters", share)
 	}
-	if r := call(t, env, "jobs", "list"); r.code != 0 || !strings.Contains(r.out, "builtin-nas-") || !strings.Contains(r.out, "done") {
+	if r := call(t, env, "jobs", "list"); r.code != 0 || !strings.Contains(r.out, filepath.Base(tiny)+"-nas-") || !strings.Contains(r.out, "done") {
 		t.Errorf("jobs list: %s%s", r.err, r.out)
 	}
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,10 +13,14 @@ import (
 	"github.com/paretopress/paretopress/internal/modeltest"
 )
 
-// tinyQuick returns the command of a quick run on a tiny model, without its size.
-func tinyQuick(t *testing.T) []string {
-	return []string{"run", "--quick", "--model", modeltest.Folder(t), "--text", builtinText(t, 2000), "--seq-len", "32", "--types", "q8_0,q4_0", "--size"}
+// tinyRun returns the command of a run on a tiny model, without its size.
+func tinyRun(t *testing.T, flags ...string) []string {
+	run := []string{"run", "--model", modeltest.Folder(t), "--text", builtinText(t, 2000), "--seq-len", "32", "--types", "q8_0,q4_0"}
+	return slices.Concat(run, flags, []string{"--size"})
 }
+
+// tinyQuick is tinyRun for a run that ends at its first file.
+func tinyQuick(t *testing.T) []string { return tinyRun(t, "--quick") }
 
 // A file keeps to its size even if the mix leaves no room for the model's name.
 func TestSizeIsNeverExceeded(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 func TestRemovedBank(t *testing.T) {
 	t.Parallel()
 	env, path := dataEnv(t), filepath.Join(t.TempDir(), "x.gguf")
-	run := object(t, env, with(tinyFile, "--quick")...)["run"].(string)
+	run := object(t, env, with(tinyQuick(t), "30kB")...)["run"].(string)
 	file := func() string {
 		t.Helper()
 		object(t, env, "export", run, "--out", path, "--force")

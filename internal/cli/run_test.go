@@ -34,6 +34,7 @@ func TestSeveralSizes(t *testing.T) {
 // TestEveryNight gives one command again and again, as a script does: it begins the job, finds it
 // done, and does another one when the text has changed.
 func TestEveryNight(t *testing.T) {
+	t.Parallel()
 	env, text := dataEnv(t), filepath.Join(t.TempDir(), "notes.txt")
 	write := func(n int) {
 		t.Helper()
@@ -42,7 +43,7 @@ func TestEveryNight(t *testing.T) {
 		}
 	}
 	write(20000)
-	args := []string{"run", "--resume", "--text", text, "--size", "2MB", "--types", "q8_0,q4_0,q2_K", "--quant-method", "rtn", "--max-windows", "16", "--seq-len", "64"}
+	args := []string{"run", "--resume", "--model", modeltest.Folder(t), "--text", text, "--size", "30kB", "--types", "q8_0,q4_0", "--quant-method", "rtn", "--max-windows", "16", "--seq-len", "64"}
 	first, again := object(t, env, args...), object(t, env, args...)
 	if first["run"] != again["run"] || first["tokens"] != again["tokens"] || again["seconds"].(float64) != 0 {
 		t.Errorf("the second night did %v, the first %v", again, first)
