@@ -73,19 +73,23 @@ func TestMixes(t *testing.T) {
 func TestAnotherMixHealsBetter(t *testing.T) {
 	folder := whole(t, healingFolder(t, func(j *jobs.Run) {
 		guidedHealing(j)
-		j.HealLearningRate, j.HealSteps = 5e-3, 40
+		j.HealLearningRate, j.HealSteps = 5e-3, 16
 	}))
 	runtest.Run(t, folder, Options{})
 	before := runtest.DecodeFront(t, folder)
-	other := before.Mixes[2]
+	at := 2
+	if before.Mixes[at].ID == before.Healed[0].Parent { // it has won by itself
+		at = 1
+	}
+	other := before.Mixes[at]
 	var failed []string
-	for _, m := range slices.Delete(slices.Clone(before.Mixes), 2, 3) {
+	for _, m := range slices.Delete(slices.Clone(before.Mixes), at, at+1) {
 		failed = append(failed, m.ID)
 	}
 	l := &local{bench: NewWorkbench(Options{}), folder: folder}
 	defer l.bench.Close()
 	plan, err := l.bench.Heal(t.Context(), payload.HealInput{Folder: folder, Failed: failed}, runtest.Quiet)
-	if err != nil || plan.Mixes != 1 || len(plan.Points) != 1 || plan.Points[0].ID != other.ID || plan.Steps != 40 {
+	if err != nil || plan.Mixes != 1 || len(plan.Points) != 1 || plan.Points[0].ID != other.ID || plan.Steps != 16 {
 		t.Fatalf("%+v, %v; want %s alone", plan, err, other.ID)
 	}
 	if err := l.healPoint(t.Context(), plan.Points[0], plan); err != nil {

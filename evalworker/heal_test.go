@@ -75,7 +75,7 @@ func TestHealing(t *testing.T) {
 // TestHealingResumes checks that missing files are made again with the same bytes, and that
 // existing ones are not.
 func TestHealingResumes(t *testing.T) {
-	folder := healingFolder(t, nil)
+	folder := healingFolder(t, func(j *jobs.Run) { j.HealSteps = 3 })
 	out := runtest.Run(t, folder, Options{})
 	want := runtest.ReadFile(t, filepath.Join(folder, jobdir.Front))
 	id := runtest.DecodeFront(t, folder).Healed[0].Parent

@@ -242,10 +242,11 @@ func (m *synthetic) optimum(limit int64) float64 {
 		next := make([]float64, room+1)
 		for r := range next {
 			next[r] = math.Inf(1)
-			for l := range levels {
-				if extra := int(size.of(levels[l]) - size.of(levels[len(levels)-1])); extra <= r {
-					next[r] = min(next[r], best[r-extra]+m.part(u, l))
-				}
+		}
+		for l := range levels {
+			extra, kl := int(size.of(levels[l])-size.of(levels[len(levels)-1])), m.part(u, l)
+			for r := extra; r <= room; r++ {
+				next[r] = min(next[r], best[r-extra]+kl)
 			}
 		}
 		best = next

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/paretopress/paretopress/internal/llama"
@@ -23,12 +24,30 @@ import (
 // architecture has is what llama.cpp says when it misses one.
 func Random(tb testing.TB, arch string) string {
 	tb.Helper()
+	path := filepath.Join(tb.TempDir(), arch+".gguf")
+	tensors, ok := discovered.Load(arch)
+	if !ok {
+		tensors = discover(tb, path, arch)
+		discovered.Store(arch, tensors)
+	}
+	if err := write(path, metadata(arch), tensors.([]gguf.Tensor), true); err != nil {
+		tb.Fatal(err)
+	}
+	return path
+}
+
+// discovered holds the results of discover by architecture.
+var discovered sync.Map
+
+// discover returns the tensors of an architecture. It has llama.cpp load a file at path again and
+// again until nothing is missing.
+func discover(tb testing.TB, path, arch string) []gguf.Tensor {
+	tb.Helper()
 	child, err := llama.Start(tb.Context(), Libraries(tb))
 	if err != nil {
 		tb.Fatal(err)
 	}
 	defer child.Close()
-	path := filepath.Join(tb.TempDir(), arch+".gguf")
 	meta, tensors := metadata(arch), optional(arch)
 	for range 3000 {
 		if err := write(path, meta, tensors, false); err != nil {
@@ -37,10 +56,7 @@ func Random(tb testing.TB, arch string) string {
 		var none []llama.Weight
 		err := child.Call(tb.Context(), llama.MethodLoad, llama.LoadArgs{Path: path, Threads: 1, Exact: true}, &none)
 		if err == nil {
-			if err := write(path, meta, tensors, true); err != nil {
-				tb.Fatal(err)
-			}
-			return path
+			return tensors
 		}
 		if name := missing.FindStringSubmatch(err.Error()); name != nil {
 			tensors = append(tensors, gguf.Tensor{Name: name[1], Shape: likelyShape(tensors, name[1])})
@@ -54,7 +70,7 @@ func Random(tb testing.TB, arch string) string {
 		tensors[at].Shape = shape(wrong[2])
 	}
 	tb.Fatalf("%s: there is no end of missing tensors", arch)
-	return ""
+	return nil
 }
 
 // What llama.cpp says of a tensor that is not there, or is not as it must be.
