@@ -6,8 +6,11 @@ QEMU ?= qemu-aarch64
 
 # The folders of Go files that have a line like this.
 having = $(addprefix ./,$(sort $(dir $(shell git grep -l '$(1)' -- '*.go'))))
-# The packages that need none of some modules, A|B, named by their paths.
-without = $(shell $(GO) list -f '{{.ImportPath}} {{join .Deps " "}}' ./... | awk '$$0 !~ " ($(1))" {print $$1}')
+# The folders among $(2) whose packages and tests need none of the modules $(1), written A|B.
+without = $(patsubst $(shell $(GO) list -m)/%,./%/,$(shell $(GO) list -test -f '{{.ImportPath}} {{join .Deps " "}}' $(2) | \
+	awk '{p = $$1; sub(/[._]test$$/, "", p); all[p]} $$0 ~ " ($(1))" {needs[p]} END {for (p in all) if (!(p in needs)) print p}' | sort))
+# The modules that take minutes to compile, and as long again for each system and each set of flags.
+LARGE = go.temporal.io/|gocloud.dev/
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -55,13 +58,18 @@ test: ## every test
 	$(GO) test ./...
 
 race: ## the tests under the race detector (needs a C compiler), without those that run the server
-	$(GO) test -race $(call without,go.temporal.io/server)
+	$(GO) test -race $(call without,go.temporal.io/server,./...)
 
 # Of the packages that compute, which are slow under the race detector, only the tests of what runs at the same time.
-COMPUTE = ./engine/ ./evalworker/ ./internal/kernel/ ./quant/
-race-short: ## the race detector on what shares memory, without slow tests
-	$(GO) test -race -short -timeout 5m -run 'Pool|Cancel|Progress|Workflow|Stop|Heartbeat|SavesWhile' $(COMPUTE)
-	$(GO) test -race -short -timeout 5m $(filter-out $(COMPUTE) ./cmd/% ./internal/cli/ ./internal/devserver/,$(call having,"sync))
+COMPUTE = ./engine/ ./evalworker/ ./evalworker/training/ ./internal/kernel/ ./quant/
+RACE_WITHOUT ?= $(LARGE)
+SHARING = $(call without,$(RACE_WITHOUT),$(call having,^[[:space:]]*"sync[/a-z]*"$$))
+race-short: ## the race detector on what shares memory and needs neither Temporal nor the clouds' libraries, without slow tests
+	$(GO) test -race -vet=off -short -timeout 5m -run 'Pool|Cancel|Progress|Workflow|Stop|Heartbeat|SavesWhile' $(filter $(COMPUTE),$(SHARING))
+	$(GO) test -race -vet=off -short -timeout 5m $(filter-out $(COMPUTE),$(SHARING))
+
+bugs: ## whether the tests still catch the bugs of .ci/bugs, each put back in turn (BUGS names some of the patches)
+	GO=$(GO) .ci/mutate $(BUGS)
 
 faults: ## 200 faults on a run on several machines: kills, cuts, a bucket that fails (20 minutes)
 	PARETOPRESS_FAULTS=200 $(GO) test ./cmd/paretopress -run 'TestFaults|TestHosts' -timeout 90m -v
@@ -72,24 +80,28 @@ arm64: ## the tests of what computes, on arm64 under qemu (apt-get install qemu-
 	GOARCH=arm64 CGO_ENABLED=0 $(GO) test $(addprefix -exec ,$(QEMU)) -timeout 20m ./engine -skip \
 		'Sharing|Grams|Calibrate|UnderCollection|Fast|Exact|MatchesTransformers|ScoreMatches|OwnTeacher|DeadParts|DropIs|Cancel|Progress|NotFinite|LongWindow'
 
-lint: fmt vet workflowcheck ## gofmt, vet, import arrows, workflowcheck
-	$(GO) test ./internal/lint
+lint: fmt vet-systems workflowcheck ## gofmt, vet for other systems, import arrows, workflowcheck
+	$(GO) test -vet=off ./internal/lint
 
 fmt: ## whether gofmt would change anything
 	@files=$$(git ls-files '*.go' | xargs gofmt -l); test -z "$$files" || { echo "gofmt would change:"; echo "$$files"; exit 1; }
 
-# For others than this machine without the packages that take minutes to compile.
-LARGE = go.temporal.io/|gocloud.dev/
 vet: ## vet, also as arm64 and Windows see what needs neither Temporal nor the clouds' libraries
 	$(GO) vet ./...
-	GOARCH=arm64 $(GO) vet $(call without,$(LARGE))
-	GOOS=windows $(GO) vet $(call without,$(LARGE))
+	GOARCH=arm64 $(GO) vet $(call without,$(LARGE),./...)
+	GOOS=windows $(GO) vet $(call without,$(LARGE),./...)
 
-# Older code is left alone.
+# Each system compiles the standard library anew, so Windows on arm64 stands for both.
+vet-systems: ## vet for Windows on arm64, of the packages that have files for some systems only
+	GOOS=windows GOARCH=arm64 $(GO) vet $(call without,$(LARGE),$(shell $(GO) list -f '{{if .IgnoredGoFiles}}{{.ImportPath}}{{end}}' ./...))
+
+# Older code is left alone, but for vet: its second run finds what the first has learnt of all dependencies.
 LINT_SINCE ?= dc544e8
-lint-new: ## golangci-lint on what has changed since LINT_SINCE; ruff and mypy on Python files that are new since
+GOLANGCI = $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+lint-new: ## golangci-lint on what has changed since LINT_SINCE, its vet on everything; ruff and mypy on Python files that are new since
 	@git cat-file -e $(LINT_SINCE) || { echo "no commit $(LINT_SINCE) here: a whole clone is needed"; exit 1; }
-	$(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0 run --new-from-rev $(LINT_SINCE) ./...
+	$(GOLANGCI) run --new-from-rev $(LINT_SINCE) ./...
+	$(GOLANGCI) run --enable-only govet ./...
 	@files=$$(git diff --name-only --diff-filter=A $(LINT_SINCE) -- '*.py'); test -z "$$files" || ! command -v python3 >/dev/null || { python3 -m venv .venv-lint && \
 		.venv-lint/bin/pip install -q ruff==0.14.9 mypy==1.19.1 && .venv-lint/bin/ruff check $$files && .venv-lint/bin/mypy --ignore-missing-imports $$files; }
 
@@ -113,9 +125,15 @@ GENERATIONS ?= 10000
 scale: ## what orchestration costs: 64 slots, batches of a second, a search of GENERATIONS (ten minutes on two cores that do nothing else)
 	$(GO) test ./internal/devserver -count=1 -timeout 1h -run 'TestBusy|TestGenerations' -scale -generations $(GENERATIONS) -v
 
+FUZZED ?= $(call having,^func Fuzz)
 fuzz: ## every fuzz test for FUZZTIME (30s; 1000x: so many inputs)
-	@git grep -o '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' | sed 's|/[^/]*:func | |' | while read -r pkg f; do \
-		$(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x "./$$pkg" </dev/null || exit 1; done
+	@git grep -o '^func Fuzz[A-Za-z0-9_]*' -- $(foreach p,$(FUZZED),':(glob)$p*_test.go') | sed 's|/[^/]*:func | |' | while read -r pkg f; do \
+		$(GO) test -vet=off -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x "./$$pkg" </dev/null || exit 1; done
+
+# Fuzzing compiles all dependencies anew, to count their branches. The time is a number of inputs, since Go 1.26
+# may fail when a time is up (go.dev/issue/75804).
+fuzz-short: ## 3,000 inputs for each fuzz test that needs neither gonum nor net/http
+	@$(MAKE) --no-print-directory fuzz FUZZTIME=3000x FUZZED='$(call without,gonum.org/|net/http,$(FUZZED))'
 
 bench: ## benchmarks of the kernels and operators
 	$(GO) test -run '^$$' -bench . $(call having,^func Benchmark)
@@ -193,4 +211,8 @@ large: build ## a 7B model of random weights in LARGE (28 GB of disk): imported,
 ci: ## what CI runs
 	.ci/run
 
-.PHONY: help build static binaries wheels release check-wheel check-install test race race-short arm64 lint lint-new fmt vet workflowcheck generate generated histories cluster scale fuzz bench peers llama vulkan compressors conformance golden check-gguf check-bitsandbytes check-report examples speed speed-matmul speed-search large ci
+ci-long: vet ## what CI has no time for: vet for each system, all fuzz tests, the race detector on workers and workflows
+	$(MAKE) fuzz FUZZTIME=3000x
+	$(MAKE) race-short RACE_WITHOUT=go.temporal.io/server
+
+.PHONY: help build static binaries wheels release check-wheel check-install test race race-short arm64 lint lint-new fmt vet workflowcheck generate generated histories cluster scale fuzz bench peers llama vulkan compressors conformance golden check-gguf check-bitsandbytes check-report examples speed speed-matmul speed-search large ci ci-long bugs faults fuzz-short vet-systems
