@@ -2,7 +2,10 @@ package objective
 
 // AsGood is the KL divergence, in nats per token, below which a model counts as good as its original.
 // Among such models the KL no longer ranks answers, so size and speed decide.
-const AsGood = 0.005
+const AsGood = 0.01
+
+// Noticeable is the KL divergence from which a model loses questions and writes longer answers.
+const Noticeable = 0.1
 
 // scale has the words for KL divergences below each bound. docs/checking.md has the measurements
 // behind the bounds: the share of tokens, answers and questions that change at each KL.
@@ -12,8 +15,8 @@ var scale = []struct {
 }{
 	{AsGood, "as good as the original here"},
 	{0.03, "very close to the original"},
-	{0.1, "close to the original"},
-	{0.4, "noticeably different from the original"},
+	{Noticeable, "close to the original"},
+	{0.3, "noticeably different from the original"},
 }
 
 // Closeness says in plain words what a mean KL divergence from the original means, in nats per

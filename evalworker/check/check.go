@@ -212,8 +212,8 @@ func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report p
 	if err := m.compareHead(ctx, file, &r, report); err != nil {
 		return r, err
 	}
-	r.judge()
 	r.Short, r.Long, err = m.passages.compare(ctx, m.runtime, m.noise, counter(report, "tokens", m.passages.tokens(), "reading a text"))
+	r.judge()
 	return r, err
 }
 

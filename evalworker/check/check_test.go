@@ -197,6 +197,7 @@ func TestProblems(t *testing.T) {
 			passed: true, verdict: "2 only in the original", problems: []string{"loop explanation", "loop steps", "loop poem", "loop sql"}},
 		"no end":       {file: same, is: puppet{answer: except(endless(600), "Australia")}, passed: true, problems: []string{"no-end fact"}, says: "after 512 tokens"},
 		"broken call":  {file: same, is: puppet{answer: except(`{"name": "f", "arguments": {}`, "Lisbon")}, passed: true, problems: []string{"tool-call weather tool"}},
+		"far":          {file: same, is: puppet{answer: except("No.", "user"), kl: 0.2}, passed: true, verdict: "has no fault, but leaves", problems: []string{"tool-call weather tool", "tool-call timer tool"}},
 		"rambles":      {file: same, is: puppet{answer: func(p string) string { return sound(p) + endless(50) }}, verdict: "times as much as the original"},
 		"no end token": {file: same, is: puppet{deaf: true}, verdict: "a missing end token", problems: []string{"end-token greeting"}, says: "<|stop|> (token 256)"},
 		"no end token in both": {file: same, was: puppet{deaf: true}, is: puppet{deaf: true},
@@ -253,6 +254,21 @@ func TestCounts(t *testing.T) {
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)
+		}
+	}
+}
+
+// TestLostQuestions: a file fails that loses more questions than chance explains.
+func TestLostQuestions(t *testing.T) {
+	for n, passed := range map[int]bool{2: true, 5: false} {
+		lost, neither := `{"question":"?","choices":["a","b"],"answer":0}`+"\n", `{"question":"?","choices":["c","d"],"answer":0}`+"\n"
+		questions, err := task.Parse("task", []byte(strings.Repeat(lost, n)+strings.Repeat(neither, 20)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := compared(t, checkpoint(t, template), checkpoint(t, template), puppet{answer: sound, picks: 'a'}, puppet{answer: sound, picks: 'b'}, Options{Task: questions})
+		if r.Passed != passed {
+			t.Errorf("%d lost questions: %s", n, r.Verdict)
 		}
 	}
 }

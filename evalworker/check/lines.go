@@ -25,7 +25,7 @@ func (r Result) Lines() (lines [][2]string) {
 		add("tools", "%d of %d calls are valid JSON (original: %d)", r.File.ValidCalls, r.ToolPrompts, r.Original.ValidCalls)
 	}
 	add("path", "leaves the original's at %d of %d tokens (%.1f %%); %d of %d answers are the same to the letter",
-		r.Departures, r.Original.Tokens, 100*float64(r.Departures)/float64(r.Original.Tokens), r.Same, r.Prompts)
+		r.Departures, r.Original.Tokens, r.departed(), r.Same, r.Prompts)
 	if t := r.Task; t != nil {
 		add("task", "%v; the original has %d right, chance %.0f", t, t.Original, t.Chance*float64(t.Questions))
 	}

@@ -137,12 +137,19 @@ func (r *Result) judge() {
 		r.Verdict = fmt.Sprintf("answers worse than the original: %d of %d answers go wrong only in the file, %d only in the original", worse, r.Prompts, better)
 	case rambles:
 		r.Verdict = fmt.Sprintf("writes %.1f times as much as the original", r.Length.Value)
+	case r.Task != nil && -r.Task.Change.Value > 2*r.Task.Change.Error:
+		r.Verdict = fmt.Sprintf("answers worse than the original: it loses %d of %d questions and gains %d", r.Task.Lost, r.Task.Questions, r.Task.Gained)
+	case r.Short != nil && r.Short.KL.Value >= objective.Noticeable: // 20 prompts prove little
+		r.Passed, r.Verdict = true, fmt.Sprintf("has no fault, but leaves the original's answers at %.0f %% of their tokens", r.departed())
 	case worse > 0:
 		r.Passed, r.Verdict = true, fmt.Sprintf("answers about as the original does: %d of %d answers went wrong only in the file, %d only in the original", worse, r.Prompts, better)
 	default:
 		r.Passed, r.Verdict = true, "answers as the original does"
 	}
 }
+
+// departed returns the percentage of the original's tokens at which the file leaves its path.
+func (r Result) departed() float64 { return 100 * float64(r.Departures) / float64(r.Original.Tokens) }
 
 // count adds an exchange to the sums.
 func (r *Result) count(e Exchange) {

@@ -56,7 +56,12 @@ The file can be anybody's. The exit code is 1 if it has a fault, or answers wors
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) error { return s.check(cmd.Context(), args, cf) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("max-tokens") && cf.maxTokens < 1 {
+				return usagef("--max-tokens: %d, want at least 1 token", cf.maxTokens)
+			}
+			return s.check(cmd.Context(), args, cf)
+		},
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
@@ -121,10 +126,7 @@ func (cf checkFlags) options() (o check.Options, err error) {
 	if err := checkEvaluator(cf.evaluator); err != nil {
 		return o, err
 	}
-	if o.MaxTokens = cf.maxTokens; o.MaxTokens < 0 {
-		return o, usagef("--max-tokens: %d is negative", o.MaxTokens)
-	}
-	if cf.context != "0" {
+	if o.MaxTokens = cf.maxTokens; cf.context != "0" {
 		if o.Context, err = jobs.ParseContext(cf.context); err != nil {
 			return o, usagef("--context: %w", err)
 		}

@@ -70,7 +70,7 @@ func TestPublish(t *testing.T) {
 		t.Errorf("the README says KL %v, and the file has %v", kl, scored["kl"])
 	}
 	publish(exitNothingNew)
-	if r := publish(exitOK, "--check"); len(r.Made) != 0 || !strings.HasPrefix(r.Files[0].Answers, "answers ") {
+	if r := publish(exitOK, "--check"); len(r.Made) != 0 || !strings.Contains(r.Files[0].Answers, " greedy answers ") {
 		t.Errorf("--check made %v: %+v", r.Made, r.Files)
 	}
 	publish(exitNothingNew, "--check")

@@ -230,7 +230,7 @@ func (s *session) quickResult(p plan) bool {
 	if largest(front, p.job) {
 		s.printf("note    every matrix has the largest type of --types: a search would find nothing better\n")
 	} else {
-		s.printf("more    paretopress run --resume --out %s%s  # measures it, and looks for a better one\n", jobs.ShellWord(p.folder), s.dataFlag())
+		s.printf("more    paretopress run --resume --out %s%s  # measures it and goes on to a better one\n", jobs.ShellWord(p.folder), s.dataFlag())
 	}
 	if s.verbose {
 		s.printShares(front)

@@ -16,7 +16,7 @@ import (
 // refused: nobody who asks for 0 gets the default.
 func TestZero(t *testing.T) {
 	values := []string{"seed", "port", "ui-port", "max-windows", "warmup", "weight-decay", "eval max-seqs", "server workers"}
-	needs := map[string][]string{"export": {"--model", "builtin", "--out", "x"}, "model sort": {"builtin", "--out", "x"}, "jobs extend": {"x"}, "model info": {"builtin", "--context", "512"}}
+	needs := map[string][]string{"export": {"--model", "builtin", "--out", "x"}, "model sort": {"builtin", "--out", "x"}, "jobs extend": {"x"}, "check": {"x"}, "publish": {"builtin", "--out", filepath.Join(t.TempDir(), "x")}, "model info": {"builtin", "--context", "512"}}
 	checked := 0
 	var walk func(cmd *cobra.Command)
 	walk = func(cmd *cobra.Command) {
