@@ -10,7 +10,8 @@ import (
 
 // Against returns the smallest point that is at least as near to the original as a baseline and not
 // larger, and by what it is better: "12 % smaller" or, if it has the same size, "3.1x closer" by
-// the KL divergence. ok is false if there is no such point, or if either was not measured.
+// the KL divergence, or "as good" or "equal" where [objective.Ranks] does not rank them. ok is false
+// if there is no such point, or if either was not measured.
 func (f Front) Against(b Baseline) (p Point, by string, ok bool) {
 	if b.HeldOut == nil {
 		return p, "", false

@@ -24,6 +24,7 @@ func TestWorth(t *testing.T) {
 		{0.01, "u", "It is closer to the original than the types of llama.cpp's preset Q4_K_M, which take 30 % more space. Uniform levels of the same size are 3 times as far from the original."},
 		{0.01, "", "It is closer to the original than the types of llama.cpp's preset Q4_K_M, which take 30 % more space."},
 		{0.02, "u", "Uniform levels of the same size are 1.5 times as far from the original."},
+		{0.004, "", "It is as good as the types of llama.cpp's preset Q5_K_M, which take 50 % more space. Among models that are as good as the original here, size and speed decide."},
 		{0.029, "u", ""},
 		{0.04, "u", ""},
 		{0, "u", ""},
@@ -52,7 +53,7 @@ func TestAgainst(t *testing.T) {
 		id, by string
 	}{
 		{9000, 0.05, "", ""}, {9990, 0.09, "a", "3x closer"}, {10000, 0.09, "a", "3x closer"}, {10000, 0.03, "a", "equal"}, {12500, 0.03, "a", "20 % smaller"},
-		{20010, 0.04, "a", "50 % smaller"}, {20010, 0.02, "b", "2x closer"}, {20200, 0.02, "b", "1 % smaller"}, {29000, 0.005, "", ""}, {29900, 0.005, "c", "5x closer"},
+		{20010, 0.04, "a", "50 % smaller"}, {20010, 0.02, "b", "2x closer"}, {20200, 0.02, "b", "1 % smaller"}, {29000, 0.005, "", ""}, {29900, 0.005, "c", "as good"},
 	} {
 		b := Baseline{Compressed: Compressed{HeldOut: scored(c.kl)}, Kinds: []string{"Q4_K_M"}}
 		b.Bytes = c.bytes
