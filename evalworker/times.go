@@ -19,6 +19,9 @@ import (
 // measureTimes writes speed.json if the job needs it and there is none. The run uses the times in
 // the file from then on, so that results do not depend on where and when it is continued.
 func measureTimes(ctx context.Context, r *rundir.Run, s *evaluator.Slot, window []int32, report Reporter) error {
+	if r.Job.Paced() {
+		return durable.PublishJSON(r.Folder, jobdir.Speed, speed.ReadsOf(s.Config(), r.Space))
+	}
 	if !r.Job.Timed() {
 		return nil
 	}

@@ -71,6 +71,7 @@ type Model struct {
 	Answer   bool     `json:"answer,omitempty"`   // the run ends with it: in a file or, without files, as an answer of the search
 	Bytes    int64    `json:"bytes"`              // stored size of the whole model
 	Bits     float64  `json:"bits"`               // stored bits per weight of the units
+	Speed    float64  `json:"speed,omitempty"`    // generated tokens a second; 0: not known
 	Searched bool     `json:"searched,omitempty"` // scored on the text of the search, not on held-out text
 	Uniform  string   `json:"uniform,omitempty"`  // id of the uniform baseline of the same size
 	Worth    string   `json:"worth,omitempty"`    // compares the model with baselines, in sentences

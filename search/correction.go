@@ -86,7 +86,7 @@ func (g *guided) correct() {
 		if !any {
 			continue
 		}
-		c := g.space.cheapest(g.goals[i], g.space.keepDrops(g.table.each(func(u, l int) float64 {
+		c := g.cheapest(i, g.space.keepDrops(g.table.each(func(u, l int) float64 {
 			return float64(max((xy[u]+correctionPrior)/(xx[u]+correctionPrior), leastCorrection) * costs[u][l])
 		}), r.Parent), knapsackStates)
 		if !c.Equal(r.Parent) && !c.Equal(r.Corrected) && !slices.ContainsFunc(r.Proposals, c.Equal) {

@@ -43,7 +43,8 @@ type guidedState struct {
 	Generation int          `json:"generation"` // completed steps
 	Phase      string       `json:"phase"`      // of the open round, or of the next one
 	Round      *round       `json:"round,omitempty"`
-	Of         []int        `json:"of,omitempty"` // rung of each candidate in Round
+	Of         []int        `json:"of,omitempty"`    // rung of each candidate in Round
+	Times      [][]int64    `json:"times,omitempty"` // see [Pace]
 }
 
 // Phases of a step.
@@ -56,6 +57,7 @@ const (
 // guidedRung is the search at one target.
 type guidedRung struct {
 	Target    Target      `json:"target"`
+	Limit     int64       `json:"limit,omitempty"` // of the sum of a candidate's times; 0: none
 	Parent    Candidate   `json:"parent,omitempty"`
 	Best      float64     `json:"best"`   // KL of the parent when it was last scored
 	Scored    bool        `json:"scored"` // false until the parent has a score
@@ -122,9 +124,9 @@ func newGuided(job Job) (*guided, error) {
 		Method: methodGuided, Space: job.Space.Digest(), Table: job.Table.Digest(), SeqLen: job.SeqLen, Windows: job.Windows,
 		RNG: newGenerator(job.Seed, 5), Phase: phaseStart,
 	}}
-	targets := []Target{job.Target}
+	targets, asked := []Target{job.Target}, 1
 	if job.Target == (Target{}) {
-		targets = append(job.Space.spread(frontTargets), job.Sizes...)
+		targets, asked = append(job.Space.spread(frontTargets), job.Sizes...), len(job.Sizes)
 	}
 	for _, t := range targets {
 		g.Rungs = append(g.Rungs, guidedRung{Target: t, Size: firstSize, Compare: compareWindows})
@@ -133,6 +135,9 @@ func newGuided(job Job) (*guided, error) {
 		return nil, err
 	}
 	costs := g.table.Costs()
+	if job.Pace != nil {
+		return g, g.pace(*job.Pace, costs, asked)
+	}
 	for i := range g.Rungs {
 		goals, err := g.space.goalsOf(g.Rungs[i].Target)
 		if err != nil {
@@ -260,10 +265,11 @@ func (g *guided) turn(rung int) bool {
 
 // starts returns the candidates that a rung begins with: the pick of the table and, to be no worse
 // than these, the uniform candidate and, if there is only one target, the picks of other estimates.
-// Where the levels of all these would have to be built first, the pick is alone.
+// Where the levels of all these would have to be built first, or where they may be too slow, the pick
+// is alone.
 func (g *guided) starts(rung int) []Candidate {
 	goal := g.goals[rung]
-	if g.table.Sampled {
+	if g.table.Sampled || g.Times != nil {
 		return []Candidate{g.Rungs[rung].Parent}
 	}
 	all := []Candidate{g.Rungs[rung].Parent, g.space.even(goal)}
@@ -522,7 +528,7 @@ func (g *guided) step(rung int, slope, curve [][]float64, n int) (Candidate, flo
 	parent := g.Rungs[rung].Parent
 	pick := func(factor float64, states int64) (Candidate, int) {
 		costs := g.table.each(func(u, i int) float64 { return slope[u][i] + float64(factor*curve[u][i]) })
-		c := g.space.cheapest(g.goals[rung], g.space.keepDrops(costs, parent), states)
+		c := g.cheapest(rung, g.space.keepDrops(costs, parent), states)
 		return c, c.Distance(parent)
 	}
 	low, high, factor, off := 1e-3, 1e3, 0.0, math.MaxInt
@@ -620,6 +626,11 @@ func restoreGuided(space *Space, table *Table, state []byte) (Optimizer, error) 
 		return nil, fmt.Errorf("search: state has numbers out of range")
 	case !slices.Contains([]string{phaseStart, phaseSlope, phaseCompare}, g.Phase):
 		return nil, fmt.Errorf("search: state is in phase %q", g.Phase)
+	}
+	if g.Times != nil || slices.ContainsFunc(g.Rungs, func(r guidedRung) bool { return r.Limit != 0 }) {
+		if err := validateTimes(space, g.Times); err != nil {
+			return nil, err
+		}
 	}
 	if len(g.Unused) > 0 {
 		sorted := slices.Sorted(slices.Values(g.Unused))

@@ -98,6 +98,8 @@ type Job struct {
 	Windows int // windows in the search split
 	// Table holds the costs of the levels, for method guided.
 	Table *Table
+	// Pace, if not nil, has method guided pick by time too.
+	Pace *Pace
 	// Schedule, if not nil, replaces the schedule of [ScheduleFor]. Budget must then be 0 or enough
 	// for the first generation.
 	Schedule *Schedule

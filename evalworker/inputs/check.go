@@ -73,8 +73,15 @@ func CheckOn(ck *model.Checkpoint, job jobs.Run) (_ *search.Space, err error) {
 			return nil, fault.Mark(fault.ErrJob, err)
 		}
 	}
-	r := &rundir.Run{Job: job, Space: s, Prepared: rundir.Prepared{SeqLen: job.SeqLen, Search: split.Search.Numbers}}
-	return s, fault.Mark(fault.ErrJob, r.CheckSearch())
+	r, err := rundir.New("", job, s)
+	if err != nil {
+		return nil, err
+	}
+	r.Prepared = rundir.Prepared{SeqLen: job.SeqLen, Search: split.Search.Numbers}
+	if err = r.CheckSearch(); err == nil {
+		err = checkSpeed(r, ck.Config())
+	}
+	return s, fault.Mark(fault.ErrJob, err)
 }
 
 // CheckTemplate returns the error with which a model's chat template fails on the conversations of

@@ -144,6 +144,9 @@ func resultModels(r *rundir.Run, result front.Front) ([]report.Model, error) {
 		}
 		var err error
 		m.ID, m.Bytes, m.Bits, m.Scores, m.PerToken = c.ID, c.Bytes, c.Bits, scores.Scores, scores.PerToken
+		if c.Decode > 0 {
+			m.Speed = 1e9 / float64(c.Decode)
+		}
 		m.Answer, m.Closeness = m.Kinds == nil && result.Chosen(c.ID), objective.Closeness(scores.KL.Value)
 		if m.Kinds == nil && !m.Searched {
 			m.Worth = result.Worth(c.Bytes, scores, m.Uniform)

@@ -28,6 +28,7 @@ type Run struct {
 	Levels   [][]level.Level // of Space, by unit and index
 	Costs    *search.Table   // nil unless the search needs it and has begun, see OpenSearch
 	times    *speed.Table    // nil unless the job is timed and the search has begun
+	reads    *speed.Reads    // what times follow from if the job has a device
 	Text     *corpus.Split   // of a run that has no folder yet; nil: the folder has it
 	Upload   bank.Remote     // takes the scores of a folder that is a worker's copy; nil in the original
 }
@@ -54,7 +55,23 @@ func (r *Run) setSpace(s *search.Space) error {
 	if err != nil {
 		return fault.Mark(fault.ErrUnsupported, err)
 	}
-	r.Space, r.Levels = s, levels
+	if r.Space, r.Levels = s, levels; r.reads != nil {
+		return r.SetReads(*r.reads)
+	}
+	return nil
+}
+
+// SetReads gives a run whose job has a device the times of its levels, from what a token reads of
+// each unit.
+func (r *Run) SetReads(reads speed.Reads) error {
+	d, err := r.Job.DeviceTable()
+	if err != nil {
+		return fault.Mark(fault.ErrJob, err)
+	}
+	if len(reads.Units) != len(r.Levels) {
+		return fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s has %d units, the space %d", jobdir.Speed, len(reads.Units), len(r.Levels)))
+	}
+	r.reads, r.times = &reads, reads.On(d, r.Levels)
 	return nil
 }
 
@@ -89,7 +106,15 @@ func OpenSearch(folder string) (*Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.Job.Timed() {
+	if r.Job.Paced() {
+		var reads speed.Reads
+		if err := durable.ReadJSON(filepath.Join(folder, jobdir.Speed), &reads); err != nil {
+			return nil, err
+		}
+		if err := r.SetReads(reads); err != nil {
+			return nil, err
+		}
+	} else if r.Job.Timed() {
 		r.times = new(speed.Table)
 		if err := durable.ReadJSON(filepath.Join(folder, jobdir.Speed), r.times); err != nil {
 			return nil, err

@@ -34,6 +34,8 @@ func (o benchOptions) time() time.Duration { return time.Duration(o.seconds * fl
 
 func (s *session) benchCommand() *cobra.Command {
 	o := benchOptions{threads: runtime.GOMAXPROCS(0)}
+	var types bool
+	var threads int
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure how fast this machine evaluates a model",
@@ -45,13 +47,29 @@ func (s *session) benchCommand() *cobra.Command {
   - memory
 
 It also lists the installations of llama.cpp, with their devices and how fast these score the model. For a model
-that only llama.cpp knows, that is all.`,
+that only llama.cpp knows, that is all.
+
+With --types it measures instead how fast llama.cpp generates and reads tokens in each type of weights, for the
+shapes of --model or of a usual one. run --speed takes that into account; on another machine, --json writes the
+file for run --device.`,
 		Args: exactArgs(0, ""),
-		RunE: func(cmd *cobra.Command, _ []string) error { return s.bench(cmd.Context(), o) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case cmd.Flags().Changed("threads") && (threads < 1 || !types):
+				return usagef("--threads: %d, want at least 1, and --types", threads)
+			case types && cmd.Flags().Changed("model"):
+				return s.benchTypes(cmd.Context(), o.model, threads)
+			case types:
+				return s.benchTypes(cmd.Context(), "", threads)
+			}
+			return s.bench(cmd.Context(), o)
+		},
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(&o.model, "model", jobs.Builtin, modelUsage)
+	f.BoolVar(&types, "types", false, "measure the speed of each type of ggml in llama.cpp")
+	f.IntVar(&threads, "threads", 0, "threads of llama.cpp for --types (default: one for each core, as llama.cpp takes)")
 	f.StringVar(&o.text, "text", "", "text file (default: that of the builtin model)")
 	f.IntVar(&o.seqLen, "seq-len", 512, "tokens per window")
 	f.IntVar(&o.windows, "windows", 4, "windows to score a candidate on")

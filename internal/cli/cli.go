@@ -40,6 +40,7 @@ type session struct {
 	terminal   bool // stderr is a terminal that may be drawn on
 	json       bool
 	verbose    bool   // a run ends with all its tables
+	timedHere  bool   // the job's device is this machine
 	noCheck    bool   // a run does not check the answers of its files
 	data       string // the data folder: server database, banks, runs
 	address    string

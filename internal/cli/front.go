@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -470,7 +471,7 @@ func (r runReport) single(job jobs.Run) runReport {
 }
 
 // printResult prints the front of a finished run and suggests commands. b may be nil.
-func (s *session) printResult(p plan, b *backend, took time.Duration) error {
+func (s *session) printResult(ctx context.Context, p plan, b *backend, took time.Duration) error {
 	front, err := front.Read(p.folder)
 	if err != nil {
 		return err
@@ -486,7 +487,7 @@ func (s *session) printResult(p plan, b *backend, took time.Duration) error {
 		return s.printJSON(r.single(p.job))
 	}
 	if len(front.Files) > 0 && !s.verbose {
-		s.printEnd(p, front)
+		s.printEnd(ctx, p, front)
 		s.printf("report  %s  # or here: paretopress front %s%s\n", results.ReportPath(p.folder), p.id, s.dataFlag())
 		return nil
 	}

@@ -37,8 +37,10 @@ func jobFlags(f *pflag.FlagSet, j *jobs.Run) {
 	f.StringVar(&j.Memory, "memory", j.Memory, "memory that llama.cpp may take, such as 8GB: weights, cache and buffers; the types of the cache are chosen too. For --deployable vllm weights and cache, without its buffers")
 	f.StringVar(&j.Context, "context", j.Context, "tokens of context for --memory, such as 32k (default 8192, or as many as the model was trained for)")
 	f.StringSliceVar(&j.CacheTypes, "cache-types", j.CacheTypes, "types that the cache of --memory may have, keys and values in any pair, such as f16,q8_0,q5_1,q4_0; on NVIDIA cards most pairs need a llama.cpp built with GGML_CUDA_FA_ALL_QUANTS (default f16, q8_0 or q4_0 for both; vllm: f16 or fp8)")
+	f.Float64Var(&j.Speed, "speed", j.Speed, "tokens per second that the GGUF file is to generate at least, on --device")
+	f.StringVar(&j.Device, "device", j.Device, "where the file will run: here, or a file that bench --types --json wrote on another machine. Without --speed, the fastest of equally good mixes is taken (default with --speed: here)")
 	f.StringVar(&j.Method, "method", j.Method, "guided (by gradients), evopress, nsga2 or linas (these two for the whole front), or random (default guided)")
-	f.StringSliceVar(&j.Objectives, "objectives", j.Objectives, "what the front trades off: bytes, macs (multiply-adds per token), prefill and decode (measured time per token, for --space drop and width), kl, nll, error (in --task) (default bytes,kl)")
+	f.StringSliceVar(&j.Objectives, "objectives", j.Objectives, "what the front trades off: bytes, macs (multiply-adds per token), prefill and decode (time per token, on --device or for --space drop and width), kl, nll, error (in --task) (default bytes,kl)")
 	f.StringVar(&j.SpeedCommand, "speed-command", j.SpeedCommand, "command that measures prefill and decode of the GGUF file {}, such as 'llama-bench -o json -m {}' (default: the evaluator's own speed)")
 	f.StringVar(&j.Schedule, "schedule", j.Schedule, "for evopress: scaled to the budget, or published, 26 to 184 million tokens (default scaled)")
 	durationVar(f, &j.Time, "time", "time limit for the search that follows the first file, such as 2h or 1d (default: until --budget is spent or nothing better turns up)")
@@ -106,6 +108,9 @@ func (s *session) buildJob(ctx context.Context, flags *pflag.FlagSet, rf runFlag
 		if job.SeqLen, err = s.within(ctx, job.Model, job.SeqLen); err != nil {
 			return job, err
 		}
+	}
+	if err := s.settleDevice(ctx, &job); err != nil {
+		return job, err
 	}
 	return job, s.preferCard(ctx, &job, slices.Contains(given, "numerics"))
 }

@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/paretopress/paretopress/evalworker/inputs"
+	"github.com/paretopress/paretopress/internal/device"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -159,6 +160,11 @@ func (s *session) sameJob(ctx context.Context, p *plan, given jobs.Run, keys []s
 		return fmt.Errorf("%w: for a run of its own leave out --out, or give another folder; without --model that run goes on as it began", err)
 	} else if err != nil {
 		return err
+	}
+	if given.Device == deviceHere && p.job.Paced() { // with the times that it began with
+		given.Device = p.job.Device
+	} else if t, err := device.Read(given.Device); err == nil {
+		given.Device = t.Line()
 	}
 	others, err := differences(p.job.Named(p.folder), given, keys)
 	if err != nil || len(others) == 0 {

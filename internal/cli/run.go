@@ -57,6 +57,7 @@ the command starts its own.`,
 		Example: `  paretopress run
   paretopress run --model model.gguf --size 90MB
   paretopress run --model hf:owner/name --text corpus.txt --size 4.5GB,6GB --time 2h
+  paretopress run --model hf:owner/name --size 4.5GB --speed 12
   paretopress run --model hf:owner/name --deployable vllm --target size=4.5GB
   paretopress run --resume --out my-run`,
 		Args: modelArgument,
@@ -143,7 +144,7 @@ func (s *session) run(ctx context.Context, flags *pflag.FlagSet, rf runFlags) er
 			s.say("%s", s.doneBefore(p))
 			return s.finishRun(ctx, p, nil, 0)
 		}
-		if rf.quick && !rf.resume && s.quickResult(p) {
+		if rf.quick && !rf.resume && s.quickResult(ctx, p) {
 			return nil
 		}
 		if f, err := front.Read(p.folder); rf.quick && err == nil && f.Ended == payload.EndedQuick {
@@ -176,7 +177,7 @@ func (s *session) run(ctx context.Context, flags *pflag.FlagSet, rf runFlags) er
 			return p.start(ctx, b, in)
 		},
 		print: func(b *backend, took time.Duration) error {
-			if rf.quick && s.quickResult(p) {
+			if rf.quick && s.quickResult(ctx, p) {
 				return nil
 			}
 			return s.finishRun(ctx, p, b, took)
@@ -210,7 +211,7 @@ func begunQuick(folder string) bool {
 
 // quickResult prints the first files of a run that has not searched yet. It reports whether there
 // are any.
-func (s *session) quickResult(p plan) bool {
+func (s *session) quickResult(ctx context.Context, p plan) bool {
 	front, err := front.Read(p.folder)
 	if err != nil || !front.Partial || len(front.Files) == 0 {
 		return false
@@ -226,7 +227,7 @@ func (s *session) quickResult(p plan) bool {
 	if s.json {
 		return s.printJSON(r.single(p.job)) == nil
 	}
-	s.printEnd(p, front)
+	s.printEnd(ctx, p, front)
 	if largest(front, p.job) {
 		s.printf("note    every matrix has the largest type of --types: a search would find nothing better\n")
 	} else {
@@ -313,5 +314,5 @@ func (s *session) finishRun(ctx context.Context, p plan, b *backend, took time.D
 	if b != nil && !s.json && !s.noCheck {
 		s.checkAfter(ctx, p, result)
 	}
-	return cmp.Or(s.printResult(p, b, took), ctx.Err())
+	return cmp.Or(s.printResult(ctx, p, b, took), ctx.Err())
 }

@@ -20,14 +20,18 @@ import (
 
 // printEnd prints what a user needs of a run with files, whose paths are absolute: each file, how close
 // it is to the original, and the commands that start the last one.
-func (s *session) printEnd(p plan, f front.Front) {
+func (s *session) printEnd(ctx context.Context, p plan, f front.Front) {
 	checks, _ := results.ReadChecks(p.folder) // without them, the lines say how to get them
 	for _, file := range f.Files {
 		m, err := f.Lookup(file.ID)
 		if err != nil {
 			continue
 		}
-		s.printf("file    %s  %s\n", file.Path, megabytes(m.Bytes))
+		speed := ""
+		if m.Decode > 0 {
+			speed = ", " + s.speedText(ctx, file.Path, m.Times)
+		}
+		s.printf("file    %s  %s%s\n", file.Path, megabytes(m.Bytes), speed)
 		var says []string
 		if m.HeldOut != nil {
 			says = append(says, fmt.Sprintf("%s (KL %s)", objective.Closeness(m.HeldOut.KL.Value), small(m.HeldOut.KL.Value)))

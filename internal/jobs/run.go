@@ -147,6 +147,11 @@ type Run struct {
 	// fp8 for vLLM. If the list is empty, keys and values share one of the types that every build
 	// of the runtime supports on cards.
 	CacheTypes []string `json:"cache-types,omitempty" yaml:"cache-types,omitempty,flow"`
+	// Speed is the least number of tokens that a GGUF file is to generate in a second on Device.
+	Speed float64 `json:"speed,omitempty" yaml:"speed,omitempty"`
+	// Device is the speed of each type of ggml on the device that will run the file, as
+	// [device.Table.Line] has it. Without Speed, the fastest of equally good mixes is taken.
+	Device string `json:"device,omitempty" yaml:"device,omitempty"`
 	// Method is guided, evopress, nsga2, linas or random.
 	Method string `json:"method" yaml:"method"`
 	// Objectives are the names of the objectives whose Pareto front is reported, of package
@@ -564,12 +569,12 @@ func (j Run) validateObjectives() error {
 	switch {
 	case len(j.Objectives) == 1:
 		return errors.New("--objectives: a front needs at least two")
-	case j.Timed() && j.Space != SpaceDrop && j.Space != SpaceWidth:
-		return fmt.Errorf("--objectives: %s and %s are for --space %s and %s", objective.Prefill.Name, objective.Decode.Name, SpaceDrop, SpaceWidth)
+	case j.Timed() && j.Space != SpaceDrop && j.Space != SpaceWidth && !j.ByTypes():
+		return fmt.Errorf("--objectives: %s and %s are for --space %s and %s, and for GGUF files", objective.Prefill.Name, objective.Decode.Name, SpaceDrop, SpaceWidth)
 	case j.SpeedCommand != "" && !j.Timed():
 		return fmt.Errorf("--speed-command: measures %s and %s, and --objectives has neither", objective.Prefill.Name, objective.Decode.Name)
 	}
-	return nil
+	return j.validateSpeed()
 }
 
 // Timed reports whether an objective of the job is a time that must be measured.

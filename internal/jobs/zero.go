@@ -24,6 +24,7 @@ var wants = map[string]string{
 	"seq-len":                      "at least 2 tokens",
 	"smallest":                     "a fraction between 0 and 1",
 	"sparsity-step":                "a share of a module's weights from 1/64 to 0.25, or a whole number of weights",
+	"speed":                        "more than 0 tokens a second",
 	"steps":                        "at least 1",
 	"temperature":                  "more than 0 and at most 100",
 	"time":                         "more than 0, such as 2h",

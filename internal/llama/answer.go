@@ -14,7 +14,7 @@ func (s *Server) Answer(a AnswerArgs, out *[]int32) error {
 	defer s.mu.Unlock()
 	m := s.model
 	if a.Slots > 0 {
-		if err := m.newContext(a.Slots, a.Room); err != nil {
+		if err := m.newContext(a.Slots, a.Room, 0); err != nil { // a callback would slow it down
 			return err
 		}
 	}

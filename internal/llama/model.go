@@ -93,21 +93,22 @@ func (m *loaded) fit(n int) error {
 	if n <= m.size {
 		return nil
 	}
-	if err := m.newContext(1, n); err != nil {
+	if err := m.newContext(1, n, callback(m)); err != nil {
 		return err
 	}
 	m.size = n
 	return nil
 }
 
-// newContext replaces the context by one for several texts of n tokens each.
-func (m *loaded) newContext(texts, n int) error {
+// newContext replaces the context by one for several texts of n tokens each. llama.cpp calls
+// watch, unless it is 0, for each node of a graph.
+func (m *loaded) newContext(texts, n int, watch uintptr) error {
 	if m.context != 0 {
 		c.FreeContext(m.context)
 		m.context, m.size = 0, 0
 	}
 	p := c.CtxParams()
-	p.set(n, min(n, RowsAtOnce), m.exact, callback(m))
+	p.set(n, min(n, RowsAtOnce), m.exact, watch)
 	if texts > 1 {
 		p.share(texts)
 	}

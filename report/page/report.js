@@ -16,6 +16,9 @@ const size = bytes => (bytes / unitBytes).toFixed(2) + " " + unit;
 const decimals = x => x > 0 ? Math.max(4, Math.ceil(-Math.log10(x))) : 4; // four, or as many as show x
 const number = x => x.toFixed(decimals(x / 10));
 const mean = m => Math.abs(m.value) < 1e-9 ? "0" : [m.value, m.stderr].map(x => x.toFixed(decimals(m.stderr))).join(" ± ");
+const speeds = d3.extent(runs.flatMap(run => run.models), m => m.speed), timed = speeds[0] < speeds[1];
+const rate = speed => `${speed < 100 ? speed.toPrecision(3) : Math.round(speed)} tokens/s`;
+const bySpeed = m => timed && m.speed ? d3.interpolateViridis((m.speed - speeds[0]) / (speeds[1] - speeds[0])) : null;
 const colour = run => `var(--run${runs.indexOf(run) % 6})`;
 
 // What can be chosen: the models of all runs.
@@ -98,14 +101,14 @@ function drawFront(width) {
       kl.domain[0] < asGood ? Plot.rect([0], {y1: kl.domain[0], y2: Math.min(asGood, kl.domain[1]), fill: "var(--run2)", fillOpacity: 0.08}) : null,
       axis,
       Plot.line(baselines.filter(m => m.kinds.includes("uniform")), {x, y, z: m => m.run.id, stroke: "var(--base)", strokeDasharray: "3,3"}),
-      Plot.line(points.filter(m => !m.parent), {x, y, z: m => m.run.id, stroke: m => colour(m.run), strokeWidth: 2}),
+      Plot.line(points.filter(m => !m.parent && !(timed && points.some(n => n.run === m.run && n.bytes <= m.bytes && y(n) < y(m)))), {x, y, z: m => m.run.id, stroke: m => colour(m.run), strokeWidth: 2}),
       Plot.ruleX(drawn, {x, y1: m => Math.max(y(m) - m.kl.stderr, y(m) / 10), y2: m => y(m) + m.kl.stderr, stroke: shade}),
       labels,
-      Plot.dot(baselines, {x, y, r: 4, stroke: "var(--base)", fill: "var(--card)", symbol: m => m.kinds.includes("uniform") ? "circle" : "diamond"}),
+      Plot.dot(baselines, {x, y, r: 4, stroke: "var(--base)", fill: m => bySpeed(m) ?? "var(--card)", symbol: m => m.kinds.includes("uniform") ? "circle" : "diamond"}),
       Plot.dot(others, {x, y, r: 5, fill: "var(--other)", symbol: "square"}),
-      Plot.dot(points, {x, y, r: 5, stroke: shade, strokeWidth: 2, fill: m => m.answer || m.parent ? shade(m) : "var(--card)", symbol: m => m.parent ? "star" : "circle"}),
+      Plot.dot(points, {x, y, r: timed ? 6 : 5, stroke: shade, strokeWidth: timed ? 1 : 2, fill: m => bySpeed(m) ?? (m.answer || m.parent ? shade(m) : "var(--card)"), symbol: m => m.parent ? "star" : "circle"}),
       Plot.dot(drawn.filter(m => m === chosen), {x, y, r: 10, stroke: "var(--ink)", strokeWidth: 1.5}),
-      Plot.tip(drawn, Plot.pointer({x, y, title: m => `${size(m.bytes)}, ${m.bits.toFixed(2)} bits per weight\nKL ${mean(m.kl)}, ${m.closeness}\n${m.name ?? described(m)} ${m.kinds ? "" : m.id}`})),
+      Plot.tip(drawn, Plot.pointer({x, y, title: m => `${size(m.bytes)}, ${m.bits.toFixed(2)} bits per weight${m.speed ? ", " + rate(m.speed) : ""}\nKL ${mean(m.kl)}, ${m.closeness}\n${m.name ?? described(m)} ${m.kinds ? "" : m.id}`})),
     ],
   });
   plot.addEventListener("click", () => plot.value && choose(plot.value));
@@ -209,6 +212,7 @@ function verdict() {
   let text = `${files(chosen).length > 0 ? files(chosen).join(", ") + ": " : ""}${size(bytes)}, ${bits.toFixed(2)} bits per weight, ${Math.round(100 * bytes / chosen.run.dense_bytes)} % of the original in 16 bits: KL ${mean(kl)}`;
   if (chosen.name) text = `${chosen.name}: ${text}`;
   text += `${chosen.searched ? " on the text of the search" : ""}, which is ${chosen.closeness}.`;
+  if (chosen.speed) text += ` It generates about ${rate(chosen.speed)} on the run's device.`;
   if (chosen.same_top !== undefined) {
     text += ` The most likely token is the same at ${(100 * chosen.same_top).toFixed(1)} % of positions; half of them have a KL below ${number(chosen.kl_median)}, 99 % below ${number(chosen.kl_p99)}.`;
   }
@@ -218,11 +222,11 @@ function verdict() {
 // drawTable lists all models.
 function drawTable() {
   const several = runs.length > 1;
-  const head = ["model", "size", "KL", "NLL", "same token", "bits per weight", "which is", "kind", ...several ? ["run"] : []];
-  const alignment = i => i === 0 ? "id" : i > 5 ? "text" : "";
+  const head = ["model", "size", "KL", "NLL", "same token", "bits per weight", ...timed ? ["speed"] : [], "which is", "kind", ...several ? ["run"] : []];
+  const alignment = i => i === 0 ? "id" : i >= head.indexOf("which is") ? "text" : "";
   const rows = models.map(m => {
     const button = element("button", {type: "button", onclick: () => choose(m)}, m.id);
-    const cells = [button, size(m.bytes), mean(m.kl), mean(m.nll), m.same_top === undefined ? "" : (100 * m.same_top).toFixed(1) + " %", m.bits.toFixed(3), m.closeness.replace(/ (to|from) the original$/, ""), described(m), ...several ? [m.run.id] : []];
+    const cells = [button, size(m.bytes), mean(m.kl), mean(m.nll), m.same_top === undefined ? "" : (100 * m.same_top).toFixed(1) + " %", m.bits.toFixed(3), ...timed ? [m.speed ? rate(m.speed) : ""] : [], m.closeness.replace(/ (to|from) the original$/, ""), described(m), ...several ? [m.run.id] : []];
     const row = element("tr", {className: m.kinds && !m.name ? "baseline" : ""}, ...cells.map((c, i) => element("td", {className: alignment(i)}, c)));
     m.row = row;
     return row;
@@ -271,6 +275,7 @@ function drawLegend() {
     ...runs.map(run => item(runs.length > 1 ? run.id : "paretopress", colour(run), colour(run))),
     models.some(m => m.kinds && !m.name) ? item("baselines; the dashed line joins those with uniform levels", "var(--base)", "transparent") : "",
     models.some(m => m.name) ? item("other files", "var(--other)", "var(--other)") : "",
+    timed ? scale(rate(speeds[0]), rate(speeds[1]), "generated") : "",
     models.some(m => m.parent) ? "★ healed" : "");
 }
 

@@ -38,6 +38,14 @@ type fileRuntime struct {
 // weights round their inputs there, and keys and values are kept in 16 bits. A model that is no GGUF
 // file is loaded from a temporary copy in 16 bits. It fails if there are no libraries that fit.
 func NewRuntime(ctx context.Context, o Options, threads int) (evaluator.Runtime, error) {
+	r, err := newRuntime(ctx, o, threads)
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+func newRuntime(ctx context.Context, o Options, threads int) (*fileRuntime, error) {
 	child, err := Open(ctx, o)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,47 @@
+package inputs
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/paretopress/paretopress/evalworker/rundir"
+	"github.com/paretopress/paretopress/evalworker/speed"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/search"
+)
+
+// checkSpeed returns an error that names the fastest mix if a job asks for more speed than any mix of
+// its smallest size has. It matches [search.ErrUnreachable].
+func checkSpeed(r *rundir.Run, c model.Config) error {
+	if !r.Job.Paced() {
+		return nil
+	}
+	if err := r.SetReads(speed.ReadsOf(c, r.Space)); err != nil {
+		return err
+	}
+	job := r.SearchJob()
+	target := job.Target
+	if sizes := r.Sizes(); len(sizes) > 0 {
+		target = slices.MinFunc(sizes, func(a, b search.Target) int { return cmp.Compare(a.Value, b.Value) })
+	}
+	fastest, err := r.Space.Fastest(target, job.Pace.Times)
+	if err != nil {
+		return err
+	}
+	most := 1e9 / float64(r.Size(fastest).Decode)
+	if most >= r.Job.Speed {
+		return nil
+	}
+	weights, usual := map[string]int64{}, ""
+	for u, l := range fastest {
+		name := r.Levels[u][l].Plain().String()
+		if weights[name] += r.Space.Units[u].Params; weights[name] > weights[usual] {
+			usual = name
+		}
+	}
+	return fault.Mark(search.ErrUnreachable, fmt.Errorf("--speed %v: the fastest mix makes %v tokens a second on this device; it has %.2f bits a weight, most of them %s, whatever that does to the answers",
+		r.Job.Speed, math.Floor(10*most)/10, r.Space.BitsPerWeight(fastest), usual))
+}

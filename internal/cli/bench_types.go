@@ -1,0 +1,129 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+
+	"github.com/klauspost/cpuid/v2"
+
+	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
+	"github.com/paretopress/paretopress/evalworker/speed"
+	"github.com/paretopress/paretopress/internal/device"
+	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/packed"
+	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/objective"
+)
+
+// usualModel has the shape that types are timed on where no model is named: a billion weights.
+var usualModel = model.Config{Arch: "llama", Layers: 16, Hidden: 2048, Heads: 32, KVHeads: 8, HeadDim: 64, FFN: 8192, Vocab: 32000}
+
+// llamaThreads returns the number of threads that llama.cpp takes by default: one for each core.
+func llamaThreads() int {
+	return min(runtime.GOMAXPROCS(0), cmp.Or(cpuid.CPU.PhysicalCores, runtime.GOMAXPROCS(0)))
+}
+
+// deviceTable returns the speed of each type here, for the shapes of a model. The data folder keeps
+// it by device, build, threads and shape, and it is measured if that has none or again is set.
+func (s *session) deviceTable(ctx context.Context, c model.Config, threads int, again bool) (device.Table, error) {
+	watch, err := llama.NewStopwatch(ctx, s.llamaOptions(), threads)
+	if err != nil {
+		return device.Table{}, err
+	}
+	defer watch.Close()
+	t := watch.Table(c)
+	path := filepath.Join(s.data, "devices", durable.Digest(durable.EncodeJSON(t))[:16]+".json")
+	if kept, err := device.Read(path); err == nil && !again && s.data != "" {
+		return kept, nil
+	}
+	p, done, kinds := s.newProgress(), 0, packed.GGMLTypes()
+	err = watch.Types(ctx, &t, kinds, func(kind string) {
+		p.report("speed", "types", int64(done), int64(len(kinds)+1), kind)
+		done++
+	})
+	if err == nil {
+		p.finish("speed", t.Device)
+	}
+	if p.close(); err != nil || s.data == "" {
+		return t, err
+	}
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), durable.Write(path, durable.EncodeJSON(t))); err != nil {
+		s.say("warning the times are not kept: %s", oneLine(err))
+	}
+	return t, nil
+}
+
+// busyNote is said of a table whose measurement was disturbed.
+const busyNote = "the machine was busy while types were timed, so they may be faster than the best of five rounds says"
+
+// benchTypes measures and prints the speed of each type. ref is the model whose shapes count, or empty.
+func (s *session) benchTypes(ctx context.Context, ref string, threads int) (err error) {
+	threads = cmp.Or(threads, llamaThreads())
+	c, name := usualModel, "a model of a billion weights"
+	var ck *model.Checkpoint
+	if ref != "" {
+		if ck, err = s.openAny(ctx, ref); err != nil {
+			return err
+		}
+		c, name = ck.Config(), ref
+	}
+	t, err := s.deviceTable(ctx, c, threads, true)
+	if err != nil {
+		return err
+	}
+	if t.Busy {
+		s.say("warning %s", busyNote)
+	}
+	if s.json {
+		return s.printJSON(t)
+	}
+	var rows [][]string
+	add := func(name string, bits float64, times objective.Times) {
+		rows = append(rows, []string{name, fmt.Sprintf("%.2f", bits), rate(times.Decode), rate(times.Prefill)})
+	}
+	for _, kind := range slices.SortedFunc(maps.Keys(t.Types), func(a, b string) int { return cmp.Compare(t.Types[a].Decode, t.Types[b].Decode) }) {
+		k, _ := packed.ParseGGMLType(kind) // as it was printed
+		add(kind, 8*float64(k.BlockBytes())/float64(k.Block()), speed.OfTypes(t, c, func(model.Module) string { return kind }))
+	}
+	if ck != nil && ck.GGUFPath() != "" {
+		measured, _, err := s.timeFile(ctx, ck, threads)
+		if err != nil {
+			return err
+		}
+		bits := 8 * float64(ck.FileBytes()) / float64(c.Parameters())
+		add("the file, by its types", bits, speed.OfTypes(t, c, typesOf(ck)))
+		add("the file, measured", bits, measured)
+	}
+	table(s.Stdout, []string{"TYPE", ">BITS/W", ">DECODE", ">PREFILL"}, rows)
+	s.printf("%s with all weights in one type, by %s on %s with %d threads\n", name, t.Runtime, t.Device, t.Threads)
+	return nil
+}
+
+// typesOf returns the function that names the type of a matrix in a GGUF file.
+func typesOf(ck *model.Checkpoint) func(model.Module) string {
+	kinds := map[string]string{}
+	for _, part := range ck.Parts() {
+		for _, t := range part.Tensors {
+			kinds[t.Name] = t.Type.String()
+		}
+	}
+	return func(m model.Module) string { return kinds[m.Tensor] }
+}
+
+// timeFile measures how fast llama.cpp runs a GGUF file here, and whether the machine was busy.
+func (s *session) timeFile(ctx context.Context, ck *model.Checkpoint, threads int) (t objective.Times, busy bool, err error) {
+	watch, err := llama.NewStopwatch(ctx, s.llamaOptions(), threads)
+	if err != nil {
+		return t, false, err
+	}
+	defer watch.Close()
+	r, busy, err := watch.File(ctx, ck)
+	return objective.Times{Decode: int64(r.Decode), Prefill: int64(r.Prefill)}, busy, err
+}

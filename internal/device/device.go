@@ -1,0 +1,146 @@
+// Package device says how fast a device computes each type of ggml, and so how fast it runs any mix of
+// them. The time of a token is a sum over the matrices that it reads, like the bytes of a file.
+//
+// Package evalworker/evaluator/llama measures such a table, and package search picks mixes by it.
+package device
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/paretopress/paretopress/objective"
+)
+
+// Version is the version of a table's JSON.
+const Version = 1
+
+// Table holds the speed of a device, as `paretopress bench --types --json` prints it.
+type Table struct {
+	Version int    `json:"version"`
+	Device  string `json:"device"`  // for people
+	Runtime string `json:"runtime"` // that was timed, with its version
+	Threads int    `json:"threads"`
+	Shape   Shape  `json:"shape"`          // of the model that was timed
+	Busy    bool   `json:"busy,omitempty"` // other work has disturbed the measurement
+
+	// Block is what a block takes beside its products with weights, in nanoseconds a token.
+	Block Rate `json:"block_ns"`
+	// Types has the time of a product in picoseconds a weight and token, by ggml's name of the type.
+	Types map[string]Rate `json:"types_ps"`
+}
+
+// Shape is the shape of a transformer with gated MLPs and a KV head for every four heads.
+type Shape struct {
+	Hidden int `json:"hidden"`
+	FFN    int `json:"ffn"`
+	Blocks int `json:"blocks"`
+}
+
+// Weights returns the number of weights in the blocks.
+func (s Shape) Weights() float64 {
+	return float64(s.Blocks) * float64(s.Hidden) * (float64(2.5*float64(s.Hidden)) + float64(3*float64(s.FFN)))
+}
+
+// Rate is a number for a token that is generated, and for a token of a prompt.
+type Rate struct {
+	Decode  float64 `json:"decode"`
+	Prefill float64 `json:"prefill"`
+}
+
+// Dense is the type whose time stands for all types that a table lacks.
+const Dense = "f16"
+
+// Time returns the time of a matrix in a type, of which a token reads so many weights.
+func (t Table) Time(kind string, reads Rate) objective.Times {
+	r, ok := t.Types[kind]
+	if !ok {
+		r = t.Types[Dense]
+	}
+	return objective.Times{Decode: int64(math.Round(r.Decode * reads.Decode / 1e3)), Prefill: int64(math.Round(r.Prefill * reads.Prefill / 1e3))}
+}
+
+// Fixed returns the time of a model with so many blocks beside its products with weights.
+func (t Table) Fixed(blocks int) objective.Times {
+	n := float64(blocks)
+	return objective.Times{Decode: int64(math.Round(t.Block.Decode * n)), Prefill: int64(math.Round(t.Block.Prefill * n))}
+}
+
+// blockKey is the name of [Table].Block in a line.
+const blockKey = "block"
+
+// Line returns the times of a table as a word of some 300 characters, "block=41e3/2e3,f16=61/9.3,…". A
+// job holds its device in this form, so it needs no other file and gives the same result anywhere.
+func (t Table) Line() string {
+	entry := func(name string, r Rate) string {
+		return strings.ReplaceAll(fmt.Sprintf("%s=%.4g/%.4g", name, r.Decode, r.Prefill), "e+0", "e")
+	}
+	entries := []string{entry(blockKey, t.Block)}
+	for _, name := range slices.Sorted(maps.Keys(t.Types)) {
+		entries = append(entries, entry(name, t.Types[name]))
+	}
+	return strings.Join(entries, ",")
+}
+
+// IsLine reports whether a text is meant as what [Table.Line] returns, and not as the name of a file.
+func IsLine(text string) bool { return strings.HasPrefix(text, blockKey+"=") }
+
+// ParseLine reads what [Table.Line] returns.
+func ParseLine(line string) (Table, error) {
+	t := Table{Version: Version, Types: map[string]Rate{}}
+	for entry := range strings.SplitSeq(line, ",") {
+		name, times, _ := strings.Cut(entry, "=")
+		first, second, _ := strings.Cut(times, "/")
+		decode, errDecode := strconv.ParseFloat(first, 64)
+		prefill, errPrefill := strconv.ParseFloat(second, 64)
+		switch {
+		case errDecode != nil || errPrefill != nil:
+			return t, fmt.Errorf("%q is not TYPE=DECODE/PREFILL", entry)
+		case name == blockKey:
+			t.Block = Rate{decode, prefill}
+		default:
+			t.Types[name] = Rate{decode, prefill}
+		}
+	}
+	return t, t.check()
+}
+
+// Read reads a table in JSON from a file.
+func Read(name string) (t Table, err error) {
+	data, err := os.ReadFile(name)
+	if err != nil {
+		return t, err
+	}
+	if err = json.Unmarshal(data, &t); err != nil || t.Types == nil {
+		return t, fmt.Errorf("%s is not what paretopress bench --types --json prints", name)
+	}
+	if t.Version != Version {
+		return t, fmt.Errorf("%s has format version %d, this program reads %d", name, t.Version, Version)
+	}
+	if err := t.check(); err != nil {
+		return t, fmt.Errorf("%s: %w", name, err)
+	}
+	return t, nil
+}
+
+// check returns an error for times that no device has.
+func (t Table) check() error {
+	if _, ok := t.Types[Dense]; !ok {
+		return errors.New("it has no time of type " + Dense)
+	}
+	for _, name := range slices.Sorted(maps.Keys(t.Types)) {
+		if r := t.Types[name]; !(min(r.Decode, r.Prefill) > 0 && max(r.Decode, r.Prefill) < 1e6) || strings.ContainsAny(name, ",=") {
+			return fmt.Errorf("type %q takes %v and %v picoseconds a weight", name, r.Decode, r.Prefill)
+		}
+	}
+	if r := t.Block; !(min(r.Decode, r.Prefill) >= 0 && max(r.Decode, r.Prefill) < 1e10) {
+		return fmt.Errorf("a block takes %v and %v nanoseconds", r.Decode, r.Prefill)
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+package device
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/paretopress/paretopress/objective"
+)
+
+// TestForms: a table has the same times in a file, in a line, and in the line that is made of that line.
+func TestForms(t *testing.T) {
+	table := Table{Version: Version, Block: Rate{41234, 0}, Types: map[string]Rate{"f16": {61.0049, 9.3}, "q4_K": {20, 4}}}
+	data, _ := json.Marshal(table)
+	name := filepath.Join(t.TempDir(), "phone.json")
+	if err := os.WriteFile(name, data, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	read, err := Read(name)
+	const line = "block=4.123e4/0,f16=61/9.3,q4_K=20/4"
+	if err != nil || read.Line() != line || !IsLine(line) || IsLine(name) {
+		t.Fatalf("%q, %v", read.Line(), err)
+	}
+	parsed, err := ParseLine(line)
+	if err != nil || parsed.Line() != line {
+		t.Fatalf("%q, %v", parsed.Line(), err)
+	}
+	reads := Rate{Decode: 1e6, Prefill: 5e5}
+	for kind, want := range map[string]objective.Times{"q4_K": {Decode: 20000, Prefill: 2000}, "bf16": {Decode: 61000, Prefill: 4650}} {
+		if got := parsed.Time(kind, reads); got != want {
+			t.Errorf("%s: %+v, want %+v", kind, got, want)
+		}
+	}
+}
+
+func TestBadTables(t *testing.T) {
+	for line, want := range map[string]string{
+		"block=1/1":              "no time of type f16",
+		"block=1/1,f16=2":        "is not TYPE=",
+		"block=1/1,f16=0/1":      "picoseconds",
+		"block=1/1,f16=NaN/1":    "picoseconds",
+		"block=-1/1,f16=1/1":     "a block takes",
+		"block=Inf/1,f16=1/1":    "a block takes",
+		"block=1/1,f16=1/1,,q=1": "is not TYPE=",
+	} {
+		if _, err := ParseLine(line); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", line, err, want)
+		}
+	}
+	for data, want := range map[string]string{`{"cpu": "x"}`: "bench --types --json", "text": "bench --types --json", `{"version": 2, "types_ps": {}}`: "format version 2"} {
+		name := filepath.Join(t.TempDir(), "device.json")
+		if err := os.WriteFile(name, []byte(data), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Read(name); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", data, err, want)
+		}
+	}
+}

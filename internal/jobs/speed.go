@@ -1,0 +1,48 @@
+package jobs
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/paretopress/paretopress/internal/device"
+)
+
+// ByTypes reports whether the job chooses nothing but types of ggml, so that a table of their speeds
+// says how fast a candidate is.
+func (j Run) ByTypes() bool { return j.Deployable == DeployableGGUF && j.Space == SpaceQuant }
+
+// validateSpeed checks the options of speed. Device may still name a file, which the command replaces
+// by its times.
+func (j Run) validateSpeed() error {
+	flag := "--speed"
+	if j.Speed == 0 {
+		flag = "--device"
+	}
+	switch wanted := j.Speed != 0 || j.Device != ""; {
+	case !(j.Speed >= 0 && j.Speed < 1e9):
+		return fmt.Errorf("--speed: %v, want a number of tokens a second", j.Speed)
+	case wanted && !j.ByTypes():
+		return fmt.Errorf("%s is for GGUF files of --space %s", flag, SpaceQuant)
+	case wanted && j.Method != MethodGuided:
+		return fmt.Errorf("%s needs --method %s", flag, MethodGuided)
+	case j.SpeedCommand != "" && j.ByTypes():
+		return errors.New("--speed-command: the speed of types comes from --device")
+	case device.IsLine(j.Device):
+		if _, err := device.ParseLine(j.Device); err != nil {
+			return fmt.Errorf("--device: %w", err)
+		}
+	}
+	return nil
+}
+
+// DeviceTable returns the times of the job's device. The error is for a job that the command line has
+// not given any.
+func (j Run) DeviceTable() (device.Table, error) {
+	if !device.IsLine(j.Device) {
+		return device.Table{}, errors.New("--device: the job has no times of types; run --dry-run prints it with them")
+	}
+	return device.ParseLine(j.Device)
+}
+
+// Paced reports whether the search picks types by their speed too.
+func (j Run) Paced() bool { return j.ByTypes() && (j.Device != "" || j.Speed > 0 || j.Timed()) }
