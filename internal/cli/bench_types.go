@@ -43,11 +43,8 @@ func (s *session) deviceTable(ctx context.Context, c model.Config, threads int, 
 	if kept, err := device.Read(path); err == nil && !again && s.data != "" {
 		return kept, nil
 	}
-	p, done, kinds := s.newProgress(), 0, packed.GGMLTypes()
-	err = watch.Types(ctx, &t, kinds, func(kind string) {
-		p.report("speed", "types", int64(done), int64(len(kinds)+1), kind)
-		done++
-	})
+	p := s.newProgress()
+	err = watch.Types(ctx, &t, packed.GGMLTypes(), func(done, total int, kind string) { p.report("speed", "rounds", int64(done), int64(total), kind) })
 	if err == nil {
 		p.finish("speed", t.Device)
 	}
@@ -90,7 +87,7 @@ func (s *session) benchTypes(ctx context.Context, ref string, threads int) (err 
 	}
 	for _, kind := range slices.SortedFunc(maps.Keys(t.Types), func(a, b string) int { return cmp.Compare(t.Types[a].Decode, t.Types[b].Decode) }) {
 		k, _ := packed.ParseGGMLType(kind) // as it was printed
-		add(kind, 8*float64(k.BlockBytes())/float64(k.Block()), speed.OfTypes(t, c, func(model.Module) string { return kind }))
+		add(kind, float64(k.Bytes(8, 256))/256, speed.OfTypes(t, c, func(model.Module) string { return kind }))
 	}
 	if ck != nil && ck.GGUFPath() != "" {
 		measured, _, err := s.timeFile(ctx, ck, threads)

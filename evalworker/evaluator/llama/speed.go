@@ -13,19 +13,18 @@ import (
 	"github.com/paretopress/paretopress/internal/llama"
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
-	"github.com/paretopress/paretopress/model/gguf"
 )
 
 // A round of a measurement reads a prompt and then generates tokens, each timed by itself.
 const (
 	promptTokens = 32
-	timedTokens  = 16
-	leastRounds  = 2
+	timedTokens  = 12
+	leastRounds  = 3
 	mostRounds   = 5
 )
 
 // steady is the most by which the tokens of an undisturbed round differ: the upper quartile of their
-// times over the lower one.
+// times over the lower one, which is the time that counts.
 const steady = 1.25
 
 // probeWeights limits the model that a type is timed on. It is larger than a processor's cache in
@@ -60,51 +59,49 @@ func (s *Stopwatch) Table(c model.Config) device.Table {
 
 // Types fills in the times of a table from [Stopwatch.Table]. Each type is timed in a model whose
 // matrices all have it, so llama.cpp chooses its kernels and repacks weights as it does for users.
-// Types that it cannot load are left out. progress is called with the name of each before it is timed.
-func (s *Stopwatch) Types(ctx context.Context, t *device.Table, kinds []packed.GGMLType, progress func(kind string)) error {
+// Types that it cannot load are left out. progress is called before each round.
+func (s *Stopwatch) Types(ctx context.Context, t *device.Table, kinds []packed.GGMLType, progress func(done, total int, kind string)) error {
 	dir, err := os.MkdirTemp("", "paretopress-llama-")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	made := 0
-	measure := func(shape device.Shape, kind packed.GGMLType) (device.Rate, error) {
-		made++ // another name each time, since the file before is still mapped
-		path := filepath.Join(dir, fmt.Sprint(made, ".gguf"))
-		if err := writeProbe(path, shape, kind); err != nil {
-			return device.Rate{}, err
-		}
-		defer func() { _ = os.Remove(path) }()
-		r := s.runtime
-		a := llama.LoadArgs{Path: path, Threads: r.threads, AsRun: true}
-		if r.device.GPU {
-			a.Device, a.Blocks = r.device.Name, -1
-		}
-		if err := r.child.Call(ctx, llama.MethodLoad, a, new([]llama.Weight)); err != nil {
-			return device.Rate{}, err
-		}
-		rate, busy, err := s.time(ctx)
-		t.Busy = t.Busy || busy
-		return rate, err
-	}
-	whole := map[string]device.Rate{} // nanoseconds of the model
+	thin := device.Shape{Hidden: 256, FFN: 256, Blocks: 64}
+	probes := []*probe{{shape: thin, kind: packed.Q8_0}}
 	for _, kind := range slices.Concat([]packed.GGMLType{packed.Q8_0, packed.F16}, kinds) {
-		if _, done := whole[kind.String()]; done {
+		if !slices.ContainsFunc(probes[1:], func(p *probe) bool { return p.kind == kind }) {
+			probes = append(probes, &probe{shape: t.Shape, kind: kind})
+		}
+	}
+	// The types take turns, since other work slows a machine down for seconds at a time.
+	for round := range mostRounds {
+		for i, p := range probes {
+			if p.lacking || p.done() {
+				continue
+			}
+			progress(min(round, leastRounds-1)*len(probes)+i, leastRounds*len(probes), p.kind.String())
+			err := s.load(ctx, filepath.Join(dir, fmt.Sprint(round, "-", i, ".gguf")), p)
+			if p.lacking = err != nil && i > 2 && s.runtime.child.Alive(); p.lacking {
+				continue
+			}
+			if err == nil {
+				err = s.round(ctx, &p.timing)
+			}
+			if err != nil {
+				return fmt.Errorf("type %v: %w", p.kind, err)
+			}
+		}
+	}
+	bare, whole, unsteady := probes[0].best, map[string]device.Rate{}, 0 // nanoseconds of the models
+	for _, p := range probes[1:] {
+		if p.lacking {
 			continue
 		}
-		progress(kind.String())
-		rate, err := measure(t.Shape, kind)
-		if err == nil {
-			whole[kind.String()] = rate
-		} else if len(whole) < 2 || !s.runtime.child.Alive() { // else this llama.cpp lacks the type
-			return fmt.Errorf("type %v: %w", kind, err)
+		if whole[p.kind.String()] = p.best; !p.steady {
+			unsteady++
 		}
 	}
-	thin := device.Shape{Hidden: 256, FFN: 256, Blocks: 64}
-	bare, err := measure(thin, packed.Q8_0)
-	if err != nil {
-		return err
-	}
+	t.Busy = 4*unsteady > len(whole)
 	eight := whole[packed.Q8_0.String()]
 	t.Block = device.Rate{Decode: blockTime(thin, bare.Decode, t.Shape, eight.Decode), Prefill: blockTime(thin, bare.Prefill, t.Shape, eight.Prefill)}
 	t.Types = map[string]device.Rate{}
@@ -137,12 +134,38 @@ func (s *Stopwatch) File(ctx context.Context, ck *model.Checkpoint) (r device.Ra
 	if _, err := s.runtime.Load(ctx, ck); err != nil {
 		return r, false, err
 	}
-	return s.time(ctx)
+	var t timing
+	for !t.done() && err == nil {
+		err = s.round(ctx, &t)
+	}
+	return t.best, !t.steady, err
 }
 
-// time times the loaded model. The best round counts, since other work only ever adds time, and there
-// are more rounds until one was steady.
-func (s *Stopwatch) time(ctx context.Context) (best device.Rate, busy bool, err error) {
+// timing is the result of some rounds. The best counts, since other work only ever adds time.
+type timing struct {
+	best   device.Rate // nanoseconds a token
+	rounds int
+	steady bool // in one of them
+}
+
+func (t timing) done() bool { return t.rounds == mostRounds || t.rounds >= leastRounds && t.steady }
+
+// load loads a probe from a temporary file. The name must be new, since the last file is still mapped.
+func (s *Stopwatch) load(ctx context.Context, path string, p *probe) error {
+	if err := p.write(path); err != nil {
+		return err
+	}
+	defer func() { _ = os.Remove(path) }()
+	r := s.runtime
+	a := llama.LoadArgs{Path: path, Threads: r.threads, AsRun: true}
+	if r.device.GPU {
+		a.Device, a.Blocks = r.device.Name, -1
+	}
+	return r.child.Call(ctx, llama.MethodLoad, a, new([]llama.Weight))
+}
+
+// round times the loaded model once more.
+func (s *Stopwatch) round(ctx context.Context, t *timing) error {
 	step := func(a llama.AnswerArgs) (float64, error) {
 		began := time.Now()
 		err := s.runtime.child.Call(ctx, llama.MethodAnswer, a, new([]int32))
@@ -152,73 +175,24 @@ func (s *Stopwatch) time(ctx context.Context) (best device.Rate, busy bool, err 
 		return step(llama.AnswerArgs{Texts: []llama.Addition{{At: at, Tokens: make([]int32, tokens)}}})
 	}
 	if _, err := step(llama.AnswerArgs{Slots: 1, Room: promptTokens + timedTokens}); err != nil {
-		return best, false, err
-	}
-	busy = true
-	for round := 0; round < leastRounds || busy && round < mostRounds; round++ {
-		prompt, err := add(0, promptTokens)
-		if err != nil {
-			return best, false, err
-		}
-		tokens := make([]float64, timedTokens)
-		for i := range tokens {
-			if tokens[i], err = add(promptTokens+i, 1); err != nil {
-				return best, false, err
-			}
-		}
-		slices.Sort(tokens)
-		busy = busy && tokens[3*timedTokens/4] > steady*tokens[timedTokens/4]
-		now := device.Rate{Decode: tokens[timedTokens/2], Prefill: prompt / promptTokens}
-		if round == 0 {
-			best = now
-		}
-		best = device.Rate{Decode: min(best.Decode, now.Decode), Prefill: min(best.Prefill, now.Prefill)}
-	}
-	return best, busy, nil
-}
-
-// writeProbe writes a Llama whose blocks have one type, with next to no vocabulary. All weights are 0,
-// which takes as long as any other number, so the file is a hole after its header.
-func writeProbe(path string, s device.Shape, kind packed.GGMLType) error {
-	const words, headDim = 32, 64
-	var m gguf.Metadata
-	m.Set("general.architecture", "llama")
-	m.Set("tokenizer.ggml.model", "no_vocab")
-	m.Set("llama.attention.layer_norm_rms_epsilon", float32(1e-5))
-	for _, n := range []struct {
-		key   string
-		value int
-	}{
-		{"vocab_size", words}, {"context_length", 512}, {"block_count", s.Blocks}, {"embedding_length", s.Hidden}, {"feed_forward_length", s.FFN},
-		{"attention.head_count", s.Hidden / headDim}, {"attention.head_count_kv", s.Hidden / headDim / 4},
-	} {
-		m.Set("llama."+n.key, uint32(n.value))
-	}
-	var tensors []gguf.Tensor
-	add := func(name string, kind packed.GGMLType, shape ...int) {
-		tensors = append(tensors, gguf.Tensor{Name: name + ".weight", Type: kind, Shape: shape})
-	}
-	add("token_embd", packed.F32, words, s.Hidden)
-	add("output_norm", packed.F32, s.Hidden)
-	for i := range s.Blocks {
-		block := fmt.Sprintf("blk.%d.", i)
-		add(block+"attn_norm", packed.F32, s.Hidden)
-		add(block+"attn_q", kind, s.Hidden, s.Hidden)
-		add(block+"attn_k", kind, s.Hidden/4, s.Hidden)
-		add(block+"attn_v", kind, s.Hidden/4, s.Hidden)
-		add(block+"attn_output", kind, s.Hidden, s.Hidden)
-		add(block+"ffn_norm", packed.F32, s.Hidden)
-		add(block+"ffn_gate", kind, s.FFN, s.Hidden)
-		add(block+"ffn_up", kind, s.FFN, s.Hidden)
-		add(block+"ffn_down", kind, s.Hidden, s.FFN)
-	}
-	header := gguf.Header(m, tensors)
-	size := int64(len(header))
-	for _, t := range tensors {
-		size += gguf.Padded(t.Bytes())
-	}
-	if err := os.WriteFile(path, header, 0o600); err != nil {
 		return err
 	}
-	return os.Truncate(path, size)
+	prompt, err := add(0, promptTokens)
+	if err != nil {
+		return err
+	}
+	tokens := make([]float64, timedTokens)
+	for i := range tokens {
+		if tokens[i], err = add(promptTokens+i, 1); err != nil {
+			return err
+		}
+	}
+	slices.Sort(tokens)
+	now := device.Rate{Decode: tokens[timedTokens/4], Prefill: prompt / promptTokens}
+	if t.rounds++; t.rounds == 1 {
+		t.best = now
+	}
+	t.best = device.Rate{Decode: min(t.best.Decode, now.Decode), Prefill: min(t.best.Prefill, now.Prefill)}
+	t.steady = t.steady || tokens[3*timedTokens/4] <= steady*t.best.Decode
+	return nil
 }

@@ -22,7 +22,7 @@ func TestTypes(t *testing.T) {
 	if want := (device.Shape{Hidden: 512, FFN: 1536, Blocks: 2}); table.Shape != want {
 		t.Errorf("shape %+v, want %+v", table.Shape, want)
 	}
-	if err := watch.Types(t.Context(), &table, []packed.GGMLType{packed.Q4K}, func(string) {}); err != nil {
+	if err := watch.Types(t.Context(), &table, []packed.GGMLType{packed.Q4K}, func(int, int, string) {}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := device.ParseLine(table.Line()); err != nil || len(table.Types) != 3 || table.Types["q4_K"].Decode < 0.1 || table.Types["q4_K"].Decode > 1e5 {
