@@ -152,7 +152,7 @@ func TestInterrupt(t *testing.T) {
 	if p.succeeds(t); steps() != before || !strings.Contains(p.err.String(), "jobs resume "+name) {
 		t.Errorf("another job: %d steps of the killed one, had %d\n%s", steps(), before, tail(p.err.String()))
 	}
-	// The other job may end before the killed one would make a step, so the server's word counts too.
+	// The other job may end before the killed one would make a step, so its messages count too.
 	if said := p.err.String(); !strings.Contains(said, name+" was killed before its end and waits") || strings.Contains(said, "runs on this server") {
 		t.Errorf("the killed job was not halted:\n%s", tail(said))
 	}

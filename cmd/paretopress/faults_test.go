@@ -110,7 +110,14 @@ func (k *link) sever(d time.Duration) {
 type bucket struct {
 	url                 string
 	failing, slow, full atomic.Bool
-	scores              sync.Map // names of the scores written, each with how often
+	scores              sync.Map // a *requests for each name of a score
+}
+
+// requests counts what workers have asked of one score. A worker looks for a score before it writes
+// it, so several may write it only if all have looked before the first one was done.
+type requests struct {
+	stored         atomic.Bool
+	missed, writes atomic.Int64
 }
 
 func newBucket(t *testing.T) *bucket {
@@ -133,9 +140,15 @@ func (b *bucket) around(service http.Handler) http.Handler {
 		case b.full.Load() && r.Method == http.MethodPut:
 			w.WriteHeader(http.StatusInsufficientStorage)
 			return
-		case r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/scores/"):
-			n, _ := b.scores.LoadOrStore(r.URL.Path, new(atomic.Int64))
-			n.(*atomic.Int64).Add(1)
+		case strings.Contains(r.URL.Path, "/scores/"):
+			v, _ := b.scores.LoadOrStore(r.URL.Path, new(requests))
+			switch score := v.(*requests); {
+			case r.Method == http.MethodHead && !score.stored.Load():
+				score.missed.Add(1)
+			case r.Method == http.MethodPut:
+				score.writes.Add(1)
+				defer func() { score.stored.CompareAndSwap(false, r.Context().Err() == nil) }()
+			}
 		}
 		service.ServeHTTP(w, r)
 	})
@@ -322,14 +335,14 @@ func (s *site) finish(want []byte) {
 		s.t.Error(err)
 	}
 	again := 0
-	s.bucket.scores.Range(func(_, n any) bool {
-		if n.(*atomic.Int64).Load() > 1 {
+	s.bucket.scores.Range(func(_, v any) bool {
+		if score := v.(*requests); score.writes.Load() > max(1, score.missed.Load()) {
 			again++
 		}
 		return true
 	})
 	if again > 0 {
-		s.t.Errorf("%d scores were written more than once", again)
+		s.t.Errorf("%d scores were written again although they were there", again)
 	}
 }
 

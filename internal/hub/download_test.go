@@ -246,7 +246,7 @@ func TestOtherTags(t *testing.T) {
 
 func TestStalledServer(t *testing.T) {
 	w, _ := newTestHub(t)
-	w.stall = 50 * time.Millisecond
+	w.stall = time.Second // long enough that a busy machine does not stall the second answer too
 	done := make(chan struct{})
 	defer close(done)
 	var once sync.Once
