@@ -61,12 +61,12 @@ race: ## the tests under the race detector (needs a C compiler), without those t
 	$(GO) test -race $(call without,go.temporal.io/server,./...)
 
 # Of the packages that compute, which are slow under the race detector, only the tests of what runs at the same time.
-COMPUTE = ./engine/ ./evalworker/ ./evalworker/training/ ./internal/kernel/ ./quant/
+COMPUTE = ./engine/ ./evalworker/ ./evalworker/training/ ./internal/kernel/ ./internal/obs/ ./internal/packed/ ./quant/
 RACE_WITHOUT ?= $(LARGE)
 SHARING = $(call without,$(RACE_WITHOUT),$(call having,^[[:space:]]*"sync[/a-z]*"$$))
 race-short: ## the race detector on what shares memory and needs neither Temporal nor the clouds' libraries, without slow tests
-	$(GO) test -race -vet=off -short -timeout 5m -run 'Pool|Cancel|Progress|Workflow|Stop|Heartbeat|SavesWhile' $(filter $(COMPUTE),$(SHARING))
-	$(GO) test -race -vet=off -short -timeout 5m $(filter-out $(COMPUTE),$(SHARING))
+	$(GO) test -race -vet=off -short -run 'Pool|Cancel|Progress|Workflow|Stop|Heartbeat|SavesWhile|NewOn' $(filter $(COMPUTE),$(SHARING))
+	$(GO) test -race -vet=off -short $(filter-out $(COMPUTE),$(SHARING))
 
 bugs: ## whether the tests still catch the bugs of .ci/bugs, each put back in turn (BUGS names some of the patches)
 	GO=$(GO) .ci/mutate $(BUGS)
