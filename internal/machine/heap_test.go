@@ -23,8 +23,10 @@ func TestFloats(t *testing.T) {
 		runtime.GC()
 		debug.SetMemoryLimit(c.limit)
 		before := forced()
-		if len(Floats(n)) != n || len(Floats(n)) != n {
-			t.Fatal("too few numbers")
+		for range 2 {
+			if len(Floats(n)) != n {
+				t.Fatal("too few numbers")
+			}
 		}
 		if got := forced() - before; got != c.want {
 			t.Errorf("limit %d: %d collections, want %d", c.limit, got, c.want)
