@@ -35,7 +35,7 @@ var arrows = map[string][]string{
 	"evalworker/writer":                {"bank", "evalworker/corpus", "evalworker/evaluator", "evalworker/training", "export", "internal/durable", "internal/fault", "internal/packed", "level", "model", "sparseft", "workflows/payload"},
 	"evalworker/builder":               {"bank", "evalworker/evaluator", "internal/machine", "internal/obs", "internal/packed", "level", "model", "workflows/payload", "internal/jobs"},
 	"evalworker/speed":                 {"internal/device", "evalworker/corpus", "evalworker/evaluator", "export", "internal/durable", "internal/fault", "internal/kernel", "level", "model", "objective", "search", "workflows/payload"},
-	"evalworker/evaluator/llama":       {"internal/device", "model/gguf", "evalworker/evaluator", "export", "internal/fault", "internal/float16", "internal/llama", "internal/packed", "model"},
+	"evalworker/evaluator/llama":       {"internal/device", "level", "model/gguf", "evalworker/evaluator", "export", "internal/fault", "internal/float16", "internal/llama", "internal/packed", "model"},
 	"evalworker/selftext":              {"evalworker/corpus", "evalworker/evaluator", "internal/durable", "internal/fault", "model/tokenizer"},
 	"evalworker/task":                  {"objective", "internal/plaintext", "internal/fault"},
 	"evalworker/drafts":                {"internal/llama", "model"},
