@@ -19,7 +19,8 @@ type Pace struct {
 	// Limit is the most that an answer may take. If it is 0, the answer is the fastest candidate that
 	// costs no more than the cheapest one does within the noise.
 	Limit int64
-	// Front adds, to a search of the whole front, candidates of some sizes that give up quality for speed.
+	// Front adds, to a search of the whole front, candidates of some sizes that give up quality for
+	// speed.
 	Front bool
 }
 
@@ -145,8 +146,9 @@ func (s *Space) fastestAmong(g goal, costs [][]float64, times [][]int64, share f
 	return best
 }
 
-// pace gives the rungs their limits of time and their first parents. The last ones are asked for; others
-// are left out if they cannot be fast enough. With p.Front faster rungs come before the others.
+// pace gives the rungs their limits of time and their first parents. The last ones are asked for;
+// others are left out if they cannot be fast enough. With p.Front faster rungs come before the
+// others.
 func (g *guided) pace(p Pace, costs [][]float64, asked int) error {
 	if err := validateTimes(g.space, p.Times); err != nil {
 		return err

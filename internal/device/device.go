@@ -75,8 +75,9 @@ func (t Table) Fixed(blocks int) objective.Times {
 // blockKey is the name of [Table].Block in a line.
 const blockKey = "block"
 
-// Line returns the times of a table as a word of some 300 characters, "block=41e3/2e3,f16=61/9.3,…". A
-// job holds its device in this form, so it needs no other file and gives the same result anywhere.
+// Line returns the times of a table as a word of some 300 characters,
+// "block=41e3/2e3,f16=61/9.3,…". A job holds its device in this form, so it needs no other file and
+// gives the same result anywhere.
 func (t Table) Line() string {
 	entry := func(name string, r Rate) string {
 		return strings.ReplaceAll(fmt.Sprintf("%s=%.4g/%.4g", name, r.Decode, r.Prefill), "e+0", "e")

@@ -10,7 +10,8 @@ import (
 	"github.com/paretopress/paretopress/objective"
 )
 
-// TestForms: a table has the same times in a file, in a line, and in the line that is made of that line.
+// TestForms: a table has the same times in a file, in a line, and in the line that is made of that
+// line.
 func TestForms(t *testing.T) {
 	table := Table{Version: Version, Block: Rate{41234, 0}, Types: map[string]Rate{"f16": {61.0049, 9.3}, "q4_K": {20, 4}}}
 	data, _ := json.Marshal(table)
