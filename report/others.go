@@ -39,7 +39,13 @@ func (r *Run) beside(other Model) string {
 			size = fmt.Sprintf("which is %.0f %% smaller", max(1, -more))
 		}
 	}
-	ours := fmt.Sprintf("the run's %s, %s", m.ID, size)
+	name := m.ID
+	for _, f := range r.Files {
+		if f.ID == m.ID {
+			name = f.Path
+		}
+	}
+	ours := fmt.Sprintf("the run's %s, %s", name, size)
 	switch {
 	case max(m.KL.Value, other.KL.Value) < objective.AsGood:
 		return fmt.Sprintf("So is %s: size and speed decide.", ours)

@@ -1,9 +1,11 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/drafts"
@@ -21,11 +23,19 @@ type Options struct {
 	// for one without a chat template. Where the original's answer ends, the file's may be twice as long
 	// as the limit.
 	MaxTokens int
+	MaxKL     float64   // nats per token at the short context above which a file fails; 0: [DefaultMaxKL]
 	Text      string    // for the KL divergence, as a job names it; empty: the builtin model's text
 	Context   int       // the long context in tokens, as far as model and text allow; 0: none
 	Task      task.Task // nil: none
 	Drafter   Drafter   // for models with a head for multi-token prediction; nil: heads are not checked
 }
+
+// DefaultMaxKL is the KL divergence, in nats per token, above which a file is taken for damaged. It
+// is over twice what llama.cpp's Q2_K costs SmolLM2-135M, a model that bears rounding badly.
+const DefaultMaxKL = 1.0
+
+// fewPrompts is the number of prompts below which hardly any file can answer worse than by chance.
+const fewPrompts = 10
 
 // Default limits of answers in tokens.
 const (
@@ -87,6 +97,9 @@ func Prepare(ck *model.Checkpoint, o Options) (*Original, error) {
 	}
 	if len(m.prompts) == 0 {
 		return nil, fault.Job("the original can read none of the prompts; %w", refused)
+	}
+	if n := len(m.prompts); n < fewPrompts {
+		m.notes = append(m.notes, fmt.Sprintf("it takes %d prompts or more to tell worse answers from chance, and this check has %d", fewPrompts, n))
 	}
 	m.choices = o.Task.Encode(f.encode, m.config.Within(1<<30))
 	m.passages, err = passagesOf(ck, o.Text, o.Context)
@@ -177,6 +190,9 @@ func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report p
 	if err != nil {
 		return r, err
 	}
+	if is, was := f.vocabulary.EOS, m.format.vocabulary.EOS; is != was {
+		r.Notes = append(r.Notes, fmt.Sprintf("%s names token %d as its end token, and the original %d; other runtimes may stop it elsewhere than this one", filepath.Base(cmp.Or(file.GGUFPath(), "the file")), is, was))
+	}
 	tokens, limits := make([][]int32, len(m.prompts)), make([]int, len(m.prompts))
 	for i, was := range m.answers {
 		tokens[i], limits[i] = m.asFile(f, i, &r), m.limit
@@ -213,7 +229,7 @@ func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report p
 		return r, err
 	}
 	r.Short, r.Long, err = m.passages.compare(ctx, m.runtime, m.noise, counter(report, "tokens", m.passages.tokens(), "reading a text"))
-	r.judge()
+	r.judge(cmp.Or(m.options.MaxKL, DefaultMaxKL))
 	return r, err
 }
 

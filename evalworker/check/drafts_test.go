@@ -62,7 +62,7 @@ func TestHeads(t *testing.T) {
 		if err := m.compareHead(t.Context(), c.file, &r, quiet); err != nil {
 			t.Fatal(err)
 		}
-		r.judge()
+		r.judge(DefaultMaxKL)
 		if notes := strings.Join(append(m.notes, r.Notes...), ""); r.Passed == c.fault || !strings.Contains(notes, c.note) || (r.Drafts == nil) != (c.note != "") {
 			t.Errorf("%s: %+v, notes %q", name, r, notes)
 		}

@@ -11,6 +11,9 @@ const LabelProblem = "problem"
 // Lines returns a result for people, without its verdict and its notes. Each line is a label and a
 // sentence.
 func (r Result) Lines() (lines [][2]string) {
+	if !r.Ran() {
+		return nil
+	}
 	add := func(label, format string, args ...any) {
 		lines = append(lines, [2]string{label, fmt.Sprintf(format, args...)})
 	}
@@ -46,9 +49,9 @@ func (r Result) Lines() (lines [][2]string) {
 
 // Summary returns the verdict with its main numbers, as one sentence about the file.
 func (r Result) Summary() string {
-	text := fmt.Sprintf("%s. Of %d greedy answers %d loop (original: %d)", r.Verdict, r.Prompts, r.File.Repeat, r.Original.Repeat)
+	text := fmt.Sprintf("%s. It loops in %d of %d greedy answers (original: %d)", r.Verdict, r.File.Repeat, r.Prompts, r.Original.Repeat)
 	if r.Length != nil {
-		text += fmt.Sprintf(", and they are %s times as long as the original's", r.Length.Text(2))
+		text += fmt.Sprintf(", and its answers are %s times as long as the original's", r.Length.Text(2))
 	}
 	return fmt.Sprintf("%s; by %s.", text, r.Runtime)
 }

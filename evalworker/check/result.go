@@ -14,8 +14,9 @@ import (
 type Result struct {
 	Runtime string `json:"runtime"`
 	Bytes   int64  `json:"bytes"` // of the file
-	// Passed is false if the file has a fault, or if its answers are worse or longer than the
-	// original's by more than two standard errors. Single answers differ by chance, both ways.
+	// Passed is false if the file has a fault, if its KL divergence is above [Options.MaxKL], or if
+	// its answers are worse or longer than the original's by more than two standard errors. Single
+	// answers differ by chance, both ways.
 	Passed  bool   `json:"passed"`
 	Verdict string `json:"verdict"` // the same in words
 	Chat    bool   `json:"chat"`    // false: the original has no chat template, and prompts were continued
@@ -26,7 +27,7 @@ type Result struct {
 	File        Tally `json:"file"`
 	Same        int   `json:"same_answers"` // token for token
 	// Length is the geometric mean of the lengths of the file's answers over the original's, where
-	// the original ends and the file does not loop; nil if there is no such prompt.
+	// the original ends and the file does not loop; nil without two such prompts.
 	Length *objective.Mean `json:"length_ratio,omitempty"`
 	// Departures is the number of tokens in the original's answers, of Original.Tokens, in whose place
 	// the file would write another one if it had written the same until there.
@@ -67,9 +68,10 @@ type Problem struct {
 	Text   string `json:"text"`   // what is wrong
 }
 
-// Kinds of problems. The first four are faults of the file, the others flaws of single answers that
+// Kinds of problems. The first five are faults of the file, the others flaws of single answers that
 // the original's answer does not have.
 const (
+	KindBroken    = "broken" // it cannot be read or run
 	KindTemplate  = "template"
 	KindTokenizer = "tokenizer"
 	KindEndToken  = "end-token"
@@ -82,6 +84,14 @@ const (
 // faults names the faults of a file by their kinds.
 var faults = map[string]string{KindTemplate: "a broken chat template", KindTokenizer: "another tokenizer", KindEndToken: "a missing end token",
 	KindDraftHead: "a damaged head for multi-token prediction"}
+
+// Broken returns the result for a file that cannot be read or run.
+func Broken(why string) Result {
+	return Result{Verdict: "is broken: " + why, Problems: []Problem{{Kind: KindBroken, Text: why}}, Answers: []Exchange{}}
+}
+
+// Ran reports whether the file has answered, and so whether the result has any numbers.
+func (r Result) Ran() bool { return r.Prompts > 0 }
 
 // add counts an answer.
 func (t *Tally) add(a Answer) {
@@ -101,7 +111,7 @@ const tooLong = 1.5
 
 // judge counts the answers, names those that only the file gets wrong, and gives the verdict. The
 // problems so far are the file's faults.
-func (r *Result) judge() {
+func (r *Result) judge(maxKL float64) {
 	var found []string
 	for _, p := range r.Problems {
 		found = append(found, faults[p.Kind])
@@ -124,15 +134,17 @@ func (r *Result) judge() {
 		}
 	}
 	rambles := false
-	if len(logs) > 0 {
+	if len(logs) > 1 {
 		m := objective.MeanOf(logs, slices.Repeat([]int{1}, len(logs)))
 		ratio := math.Exp(m.Value)
 		r.Length = &objective.Mean{Value: ratio, Error: ratio * m.Error}
-		rambles = len(logs) > 1 && ratio > tooLong && m.Value > 2*m.Error
+		rambles = ratio > tooLong && m.Value > 2*m.Error
 	}
 	switch {
 	case len(found) > 0:
 		r.Verdict = "has " + strings.Join(found, " and ")
+	case r.Short != nil && r.Short.KL.Value > maxKL:
+		r.Verdict = fmt.Sprintf("is too far from the original: its KL is %.3g, and at most %v passes", r.Short.KL.Value, maxKL)
 	case worse > better && (worse-better)*(worse-better) >= 4*(worse+better): // McNemar's test
 		r.Verdict = fmt.Sprintf("answers worse than the original: %d of %d answers go wrong only in the file, %d only in the original", worse, r.Prompts, better)
 	case rambles:
@@ -140,7 +152,7 @@ func (r *Result) judge() {
 	case r.Task != nil && -r.Task.Change.Value > 2*r.Task.Change.Error:
 		r.Verdict = fmt.Sprintf("answers worse than the original: it loses %d of %d questions and gains %d", r.Task.Lost, r.Task.Questions, r.Task.Gained)
 	case r.Short != nil && r.Short.KL.Value >= objective.Noticeable: // 20 prompts prove little
-		r.Passed, r.Verdict = true, fmt.Sprintf("has no fault, but leaves the original's answers at %.0f %% of their tokens", r.departed())
+		r.Passed, r.Verdict = true, fmt.Sprintf("is %s, and leaves its answers at %.0f %% of their tokens", r.Short.Words, r.departed())
 	case worse > 0:
 		r.Passed, r.Verdict = true, fmt.Sprintf("answers about as the original does: %d of %d answers went wrong only in the file, %d only in the original", worse, r.Prompts, better)
 	default:

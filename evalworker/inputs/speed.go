@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/speed"
@@ -43,5 +44,5 @@ func checkSpeed(r *rundir.Run, c model.Config) error {
 		}
 	}
 	return fault.Mark(search.ErrUnreachable, fmt.Errorf("--speed %v: the fastest mix makes %v tokens a second on this device; it has %.2f bits a weight, most of them %s, whatever that does to the answers",
-		r.Job.Speed, math.Floor(10*most)/10, r.Space.BitsPerWeight(fastest), usual))
+		strconv.FormatFloat(r.Job.Speed, 'f', -1, 64), math.Floor(10*most)/10, r.Space.BitsPerWeight(fastest), usual))
 }

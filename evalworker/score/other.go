@@ -58,10 +58,10 @@ func matricesOf(file *model.Checkpoint, path string, original model.Config) (mod
 	for _, m := range original.Matrices() {
 		w, err := model.Dense(file, m.Name)
 		if err != nil {
-			return nil, fault.Job("it is no version of the run's model: %w", err)
+			return nil, fault.Job("it is not a version of the run's model: %w", err)
 		}
 		if rows, cols := w.Shape(); rows != m.Rows || cols != m.Cols {
-			return nil, fault.Job("it is no version of the run's model: %s is %d x %d, not %d x %d", m.Name, rows, cols, m.Rows, m.Cols)
+			return nil, fault.Job("it is not a version of the run's model: %s is %d x %d, not %d x %d", m.Name, rows, cols, m.Rows, m.Cols)
 		}
 		v[m.Name] = model.Replacement{Name: "file", Source: path, Weights: w}
 	}

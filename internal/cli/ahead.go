@@ -172,7 +172,7 @@ func (s *session) dryRunAhead(p plan, force bool) error {
 		s.printf("# note    %s\n", note)
 	}
 	if unfit != "" {
-		s.printf("# note    %s\n", unfit)
+		s.printf("# unfit   %s\n", unfit)
 	}
 	s.printf("# note    estimated from the shapes of the model; once its weights are here, --dry-run measures how long the run takes\n")
 	return nil

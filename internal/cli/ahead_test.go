@@ -40,6 +40,11 @@ func TestDryRunAhead(t *testing.T) {
 	if r := call(t, env, "run", "--dry-run", "--model", "hf:o/small", "--size", "Q4_K_M"); r.code != 0 || !strings.Contains(r.err, "as a file in Q4_K_M has") || gotWeights(s) {
 		t.Errorf("code %d, %s%s", r.code, r.out, r.err)
 	}
+	for _, flag := range []string{"--size", "--memory"} {
+		if r := call(t, env, "run", "--model", "hf:o/small", flag, "300kB"); r.code != exitUsage || !strings.Contains(r.err, flag+" 300kB is out of reach") || gotWeights(s) {
+			t.Errorf("code %d, %s%s", r.code, r.out, r.err)
+		}
+	}
 	object(t, env, "model", "info", "hf:o/small")
 	if measured := object(t, env, args...); measured["run"] != o["run"] || measured["download_bytes"] != nil {
 		t.Errorf("with the weights here it is %v, before %v", measured["run"], o["run"])

@@ -86,8 +86,11 @@ func (s *session) benchTypes(ctx context.Context, ref string, threads int) (err 
 		rows = append(rows, []string{name, fmt.Sprintf("%.2f", bits), rate(times.Decode), rate(times.Prefill)})
 	}
 	for _, kind := range slices.SortedFunc(maps.Keys(t.Types), func(a, b string) int { return cmp.Compare(t.Types[a].Decode, t.Types[b].Decode) }) {
-		k, _ := packed.ParseGGMLType(kind) // as it was printed
-		add(kind, float64(k.Bytes(8, 256))/256, speed.OfTypes(t, c, func(model.Module) string { return kind }))
+		bits := 16.0 // f16 is the one type here that is not quantized
+		if k, ok := packed.ParseGGMLType(kind); ok {
+			bits = bitsOfType(k)
+		}
+		add(kind, bits, speed.OfTypes(t, c, func(model.Module) string { return kind }))
 	}
 	if ck != nil && ck.GGUFPath() != "" {
 		measured, _, err := s.timeFile(ctx, ck, threads)
@@ -99,7 +102,7 @@ func (s *session) benchTypes(ctx context.Context, ref string, threads int) (err 
 		add("the file, measured", bits, measured)
 	}
 	table(s.Stdout, []string{"TYPE", ">BITS/W", ">DECODE", ">PREFILL"}, rows)
-	s.printf("%s with all weights in one type, by %s on %s with %d threads\n", name, t.Runtime, t.Device, t.Threads)
+	s.printf("%s with all weights in one type, by %s on %s\n", name, t.Runtime, deviceText(t))
 	return nil
 }
 

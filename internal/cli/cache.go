@@ -26,7 +26,7 @@ type cacheMemory struct {
 // flag adds --cache-memory and --max-memory to a command's flags.
 func (c *cacheMemory) flag(f *pflag.FlagSet) {
 	f.Var(c, "cache-memory", "memory for decoded weights and shared hidden states, such as 0, 800MB or 4GiB (default: a quarter of --max-memory; does not affect results)")
-	f.Var(&c.most, "max-memory", "memory for this process, mapped model files left out, such as 6GB (default: three quarters of what is free; does not affect results)")
+	f.Var(&c.most, "max-memory", "memory for this process, mapped model files left out, such as 6GB; a soft limit, so leave a container a tenth more (default: three quarters of what is free; does not affect results)")
 }
 
 // size returns the memory for caches as evalworker.Options.Cache takes it: 0 for the default, negative

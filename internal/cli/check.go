@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	questions "github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
 	library "github.com/paretopress/paretopress/internal/llama"
 	"github.com/paretopress/paretopress/model"
@@ -29,6 +29,7 @@ import (
 type checkFlags struct {
 	teacher, prompts, text, task, context, evaluator string
 	maxTokens                                        int
+	maxKL                                            float64
 	verbose                                          bool
 }
 
@@ -38,7 +39,7 @@ const longContext = "4096"
 func (s *session) checkCommand() *cobra.Command {
 	var cf checkFlags
 	cmd := &cobra.Command{
-		Use:   "check (RUN | FILE… --teacher ORIGINAL)",
+		Use:   "check (RUN [FILE…] | FILE… --teacher ORIGINAL)",
 		Short: "Find out whether a file answers as the original does",
 		Long: `Check sends 20 prompts through the chat template to the original and to the file, in llama.cpp where its
 libraries are found, and compares the answers: whether they end, how long they are, whether they repeat
@@ -46,7 +47,8 @@ themselves, whether tool calls are valid JSON, and in how many places the file l
 names a broken template, a missing end token or a loop, with the prompt that shows it. It also measures the KL
 divergence at a short and a long context, beside the runtime's own noise.
 
-The file can be anybody's. The exit code is 1 if it has a fault, or answers worse than chance explains.`,
+The file can be anybody's. The exit code is 1 if it has a fault, a KL above --max-kl, or answers worse than
+chance explains.`,
 		Example: `  paretopress check my-run
   paretopress check model-Q4_K_M.gguf --teacher hf:owner/name --task builtin
   paretopress check a.gguf b.gguf --teacher model.gguf --prompts mine.txt --verbose`,
@@ -60,6 +62,9 @@ The file can be anybody's. The exit code is 1 if it has a fault, or answers wors
 			if cmd.Flags().Changed("max-tokens") && cf.maxTokens < 1 {
 				return usagef("--max-tokens: %d, want at least 1 token", cf.maxTokens)
 			}
+			if !(cf.maxKL > 0) {
+				return usagef("--max-kl: %v, want a number above 0, such as 0.1", cf.maxKL)
+			}
 			return s.check(cmd.Context(), args, cf)
 		},
 	}
@@ -68,6 +73,7 @@ The file can be anybody's. The exit code is 1 if it has a fault, or answers wors
 	f.StringVar(&cf.teacher, "teacher", "", "the original: "+modelUsage+" (default: the model of the run)")
 	f.StringVar(&cf.prompts, "prompts", "", "file with a prompt on each line, or JSON lines with prompt or messages, and tools (default: 20 that come with the program)")
 	f.StringVar(&cf.task, "task", "", "also count the questions that flip: "+questions.Builtin+" for 120 easy ones, or a file as for eval")
+	f.Float64Var(&cf.maxKL, "max-kl", check.DefaultMaxKL, "a file with a higher KL divergence fails; differences are noticeable from 0.1")
 	f.IntVar(&cf.maxTokens, "max-tokens", 0, "longest answer of the original (default: 256, or 2048 for a model that reasons first)")
 	f.StringVar(&cf.text, "text", "", "text for the KL divergence, of which every fourth window counts (default: "+jobs.GeneralText+", the text that comes with the program)")
 	f.StringVar(&cf.context, "context", longContext, "the long context in tokens, such as 16k, as far as model and text allow; 0: none")
@@ -126,7 +132,7 @@ func (cf checkFlags) options() (o check.Options, err error) {
 	if err := checkEvaluator(cf.evaluator); err != nil {
 		return o, err
 	}
-	if o.MaxTokens = cf.maxTokens; cf.context != "0" {
+	if o.MaxTokens, o.MaxKL = cf.maxTokens, cf.maxKL; cf.context != "0" {
 		if o.Context, err = jobs.ParseContext(cf.context); err != nil {
 			return o, usagef("--context: %w", err)
 		}
@@ -143,18 +149,31 @@ func (cf checkFlags) options() (o check.Options, err error) {
 	return o, nil
 }
 
-// checkFiles compares files with their original, which answers once for all of them.
+// checkFiles compares files with their original, which answers once for all of them. A file that
+// cannot be read or run fails, and the others are still checked.
 func (s *session) checkFiles(ctx context.Context, paths []string, cf checkFlags) (checkReport, error) {
 	r := checkReport{Original: cf.teacher, Passed: true}
 	o, err := cf.options()
 	if err != nil {
 		return r, err
 	}
-	files := make([]*model.Checkpoint, len(paths))
+	var files []*model.Checkpoint // those that can be read
+	var places []int              // where they are in r.Files
 	for i, path := range paths {
-		if files[i], err = s.openAny(ctx, path); err != nil {
+		r.Files = append(r.Files, checkedFile{Path: path})
+		switch file, err := s.openAny(ctx, path); {
+		case err == nil:
+			files, places = append(files, file), append(places, i)
+		case errors.Is(err, fault.ErrMalformed):
+			r.Files[i].Result, r.Passed = check.Broken(oneLine(err)), false
+		case !exists(path) && !hub.IsRef(hub.Find(path)):
+			return r, usageError{err}
+		default:
 			return r, err
 		}
+	}
+	if len(files) == 0 {
+		return r, nil
 	}
 	ck, err := s.openAny(ctx, cf.teacher)
 	if err != nil {
@@ -172,8 +191,11 @@ func (s *session) checkFiles(ctx context.Context, paths []string, cf checkFlags)
 	}
 	for i, file := range files {
 		if err := original.Fits(file); err != nil {
-			return r, usagef("%s and %s: %w", cf.teacher, paths[i], err)
+			return r, usagef("%s and %s: %w", cf.teacher, paths[places[i]], err)
 		}
+	}
+	if bits := bitsOf(ck.FileBytes(), ck.Config().Parameters()); bits < 8 || slices.ContainsFunc(files, func(f *model.Checkpoint) bool { return bits < 12 && f.FileBytes() > ck.FileBytes() }) {
+		s.say("warning --teacher is quantized itself, to %.1f bits per weight, and files are measured from it as it is: name the original in 16 bits", bits)
 	}
 	rt, err := s.runtimeFor(ctx, cf.evaluator, ck, files)
 	if err != nil {
@@ -197,12 +219,15 @@ func (s *session) checkFiles(ctx context.Context, paths []string, cf checkFlags)
 		if len(files) > 1 {
 			label = fmt.Sprint("check ", i+1)
 		}
-		result, err := original.Compare(ctx, file, show(label))
-		if err != nil {
-			return r, fmt.Errorf("%s: %w", paths[i], err)
+		f := &r.Files[places[i]]
+		if f.Result, err = original.Compare(ctx, file, show(label)); ctx.Err() != nil {
+			return r, ctx.Err()
+		} else if err != nil {
+			f.Result = check.Broken(oneLine(err))
+			f.Bytes = file.FileBytes()
 		}
-		p.finish(label, filepath.Base(paths[i]))
-		r.Files, r.Passed = append(r.Files, checkedFile{paths[i], result}), r.Passed && result.Passed
+		p.finish(label, filepath.Base(f.Path))
+		r.Passed = r.Passed && f.Passed
 	}
 	return r, nil
 }
@@ -226,53 +251,6 @@ func (s *session) runtimeFor(ctx context.Context, name string, original *model.C
 	}
 	s.say("note    the engine answers, which is slower and says nothing about the runtime, since %s", oneLine(err))
 	return evaluator.EngineRuntime(s.options()), nil
-}
-
-// printCheck prints the result of check.
-func (s *session) printCheck(r checkReport, answers bool) {
-	for i, f := range r.Files {
-		if i > 0 {
-			s.printf("\n")
-		}
-		if answers {
-			s.printAnswers(f.Answers)
-		}
-		s.printf("%s (%s) %s\n", f.Path, megabytes(f.Bytes), f.Verdict)
-		for _, line := range f.Lines() {
-			s.printf("%-8s%s\n", line[0], line[1])
-		}
-	}
-	s.printf("\nby %s, with greedy answers", r.Files[0].Runtime)
-	if !answers {
-		s.printf("; --verbose shows them")
-	}
-	s.printf("\n")
-	var said []string
-	for _, f := range r.Files {
-		for _, note := range f.Notes {
-			if !slices.Contains(said, note) { // most are about the original
-				s.printf("note    %s\n", note)
-				said = append(said, note)
-			}
-		}
-	}
-}
-
-// printAnswers prints prompts with the answers of both models.
-func (s *session) printAnswers(all []check.Exchange) {
-	show := func(label, text string) {
-		s.printf("%-10s%s\n", label, strings.ReplaceAll(strings.ToValidUTF8(strings.TrimSpace(text), "\uFFFD"), "\n", "\n          "))
-	}
-	for _, e := range all {
-		show("prompt", e.Prompt)
-		if e.Original.Text == e.File.Text {
-			show("both", e.File.Text)
-		} else {
-			show("original", e.Original.Text)
-			show("file", e.File.Text)
-		}
-		s.printf("\n")
-	}
 }
 
 // exists reports whether there is anything at a path.

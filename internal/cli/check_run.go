@@ -31,8 +31,8 @@ func (s *session) checkedRun(args []string, teacher bool) (run *checkedRun, file
 		if folder, err = filepath.Abs(filepath.Dir(args[0])); err != nil {
 			return nil, nil, err
 		}
-	} else if len(args) > 1 {
-		return nil, nil, usagef("check takes one run, or several files")
+	} else if at := slices.IndexFunc(args[1:], func(arg string) bool { return !isModelFile(arg) }); at >= 0 {
+		return nil, nil, usagef("%s is no GGUF file: check takes one run and other files beside it, and prompts after --prompts", args[1+at])
 	}
 	job, err := jobs.ReadRun(folder)
 	switch {
@@ -52,7 +52,7 @@ func (s *session) checkedRun(args []string, teacher bool) (run *checkedRun, file
 	for _, file := range f.Files {
 		files = append(files, filepath.Join(folder, file.Path))
 	}
-	if len(files) == 0 {
+	if files = append(files, args[1:]...); len(files) == 0 {
 		return nil, nil, usagef("run %s writes no file: export a point, and check that with --teacher", args[0])
 	}
 	return &checkedRun{folder, job}, files, nil
@@ -66,7 +66,7 @@ func (s *session) keepChecks(folder string, r checkReport) {
 	for _, file := range r.Files {
 		path, _ := filepath.Abs(file.Path) // a path that cannot be made absolute is none of the run's
 		at := slices.IndexFunc(f.Files, func(own front.File) bool { return filepath.Join(folder, own.Path) == path })
-		if at < 0 {
+		if at < 0 || !file.Ran() {
 			continue
 		}
 		checks[f.Files[at].ID] = report.Check{Passed: file.Passed, Verdict: file.Verdict, Runtime: file.Runtime, Lines: file.Lines()}

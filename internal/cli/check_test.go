@@ -61,10 +61,23 @@ func TestChecked(t *testing.T) {
 		t.Error("the report lacks the other file")
 	}
 
+	whole, err := os.ReadFile(theirs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cut := write(filepath.Join(dir, "cut.gguf"), string(whole[:len(whole)/2]))
+	has(call(t, env, "check", run, cut, "--prompts", prompts, "--max-tokens", "8", "--max-kl", "1e-9", "--json"), exitFailed,
+		`"kind": "broken"`, "is too far from the original", "to tell worse answers from chance")
+	if r := call(t, env, "report", run, theirs, cut, "--quick"); r.code != exitFailed || strings.Contains(r.err, "file 1") {
+		t.Errorf("a cut file is not refused at once: exit code %d, %s", r.code, r.err)
+	}
+
 	for want, args := range map[string][]string{
 		"--teacher: name the original": {"check", theirs},
 		"not versions of one model":    {"check", theirs, "--teacher", "builtin"},
 		"--prompts: ":                  {"check", run, "--prompts", filepath.Join(dir, "none")},
+		"after --prompts":              {"check", run, prompts},
+		"none.gguf":                    {"check", "none.gguf", "--teacher", original},
 		"neither a run folder":         {"check", "none"},
 		"beside a run":                 {"report", theirs},
 	} {

@@ -28,12 +28,20 @@ func (s *session) settleDevice(ctx context.Context, job *jobs.Run) error {
 		return orInterrupted(ctx, fmt.Errorf("speed is measured by llama.cpp, or comes from another machine by --device FILE: %w", err))
 	}
 	s.timedHere = job.Device == "" || job.Device == deviceHere
-	s.say("device  %s with %d threads, by %s", t.Device, t.Threads, t.Runtime)
+	s.say("device  %s, by %s", deviceText(t), t.Runtime)
 	if t.Busy {
 		s.say("warning %s; paretopress bench --types --model MODEL times them again", busyNote)
 	}
 	job.Device = t.Line()
 	return nil
+}
+
+// deviceText names a device with its threads.
+func deviceText(t device.Table) string {
+	if t.Threads == 1 {
+		return t.Device + " with 1 thread"
+	}
+	return fmt.Sprintf("%s with %d threads", t.Device, t.Threads)
 }
 
 // deviceOf returns the speed of each type here for a model, which a dry run may not have downloaded.
@@ -51,7 +59,7 @@ func (s *session) deviceOf(ctx context.Context, ref string) (device.Table, error
 // speedText says how fast a file of a run with a device generates tokens: by the times of its types
 // and, if this command has taken them from this machine, as llama.cpp runs the file.
 func (s *session) speedText(ctx context.Context, path string, forecast objective.Times) string {
-	text := "about " + rate(forecast.Decode)
+	text := rate(forecast.Decode) + " by the forecast"
 	if !s.timedHere {
 		return text
 	}
@@ -60,7 +68,7 @@ func (s *session) speedText(ctx context.Context, path string, forecast objective
 		return text
 	}
 	if t, busy, err := s.timeFile(ctx, ck, llamaThreads()); err == nil && !busy {
-		return fmt.Sprintf("%s (forecast: %s)", rate(t.Decode), rate(forecast.Decode))
+		return fmt.Sprintf("%s measured (forecast: %s)", rate(t.Decode), rate(forecast.Decode))
 	}
 	return text
 }

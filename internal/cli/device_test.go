@@ -40,7 +40,7 @@ func TestSpeed(t *testing.T) {
 	if slow >= 150 || fast < 150 || fast > 200 || far <= near {
 		t.Errorf("%.0f tokens/s at KL %v, with --speed 150 %.0f at %v", slow, near, fast, far)
 	}
-	if r := call(t, env, append(job, "--speed", "150", "--out", filepath.Join(dir, "run"), "--resume")...); r.code != exitOK || !strings.Contains(r.out, " t/s\n") {
+	if r := call(t, env, append(job, "--speed", "150", "--out", filepath.Join(dir, "run"), "--resume")...); r.code != exitOK || !strings.Contains(r.out, " t/s by the forecast\n") {
 		t.Errorf("the same job again: exit code %d, %s%s", r.code, r.out, r.err)
 	}
 	for want, args := range map[string][]string{

@@ -390,7 +390,7 @@ func (s *session) printPresets(f front.Front) {
 		fmt.Fprintln(s.Stdout)
 	}
 	table(s.Stdout, []string{"LLAMA.CPP PRESET", ">SIZE", ">KL", "REPLACED BY", ">SIZE", ">KL", ">WHICH IS"}, rows)
-	s.printf("A preset here is its types, rounded as well as the rest.\n\n")
+	s.printf("These presets have llama.cpp's types and this run's rounding, so its own files are further off.\n\n")
 }
 
 // printRows prints the short form of a front in a status.

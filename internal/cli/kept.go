@@ -10,12 +10,16 @@ import (
 )
 
 // noteKept says which matrices of a model lie on a grid, and what becomes of its head for
-// multi-token prediction.
-func (l *sizeCheck) noteKept(c model.Config, searched *search.Space) {
+// multi-token prediction. quantized says that the model's own file is.
+func (l *sizeCheck) noteKept(c model.Config, searched *search.Space, quantized bool) {
 	if on, all := space.OnGrids(searched); on.Matrices > 0 {
 		size := searched.Bytes(make(search.Candidate, len(searched.Units)))
-		l.note("grid    %d of %d matrices lie on the grid of %s, as after quantization-aware training; they keep it where the size allows, all of them from %s on",
-			on.Matrices, all, strings.Join(on.Forms, " or "), atLeast(size))
+		why := "as after quantization-aware training"
+		if quantized {
+			why = "the model's own type"
+		}
+		l.note("grid    %d of %d matrices lie on the grid of %s, %s; they keep it where the size allows, all of them from %s on",
+			on.Matrices, all, strings.Join(on.Forms, " or "), why, atLeast(size))
 	}
 	if head := space.MTP(searched, c); head.Matrices > 0 {
 		how := "as it is"

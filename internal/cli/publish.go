@@ -144,6 +144,10 @@ func (p *publication) publish(ctx context.Context) error {
 		return err
 	}
 	to, err := p.destination(ctx)
+	if err == nil || mayPass(err) { // so that --stale knows of this call if it does not end
+		_, failed := p.remember(false)
+		err = cmp.Or(err, failed)
+	}
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func otherNames(refs []string) []string {
 }
 
 // addOthers measures files of a run's model as the run measures its own, and adds them to its page.
-// The run's files are measured first if it has stopped before that.
+// The run's files are measured too if it has stopped before that.
 func (s *session) addOthers(ctx context.Context, folder string, run *report.Run, refs []string) (others []report.Model, err error) {
 	if err := s.findModel(ctx, folder, ""); err != nil {
 		return nil, err
@@ -42,6 +42,9 @@ func (s *session) addOthers(ctx context.Context, folder string, run *report.Run,
 	files := make([]string, len(refs))
 	for i, ref := range refs { // all of them before the first is measured
 		if _, files[i], err = s.fetchModel(ctx, ref); err != nil {
+			return nil, err
+		}
+		if _, err := s.openAny(ctx, ref); err != nil {
 			return nil, err
 		}
 	}
@@ -55,12 +58,20 @@ func (s *session) addOthers(ctx context.Context, folder string, run *report.Run,
 		label := fmt.Sprint("file ", measured)
 		res, err := score.Beside(ctx, h, folder, path, func(now payload.Progress) { p.report(label, now.Unit, now.Done, now.Total, name) })
 		if err != nil {
-			return m, fmt.Errorf("%s: %s", name, strings.Replace(oneLine(err), "--teacher: ", "it is no version of the run's model: ", 1))
+			return m, fmt.Errorf("%s: %s", name, strings.Replace(oneLine(err), "--teacher: ", "it is not a version of the run's model: ", 1))
 		}
 		p.finish(label, name)
 		m = report.Model{Bytes: res.FileBytes, Bits: 16 * float64(res.FileBytes) / float64(run.DenseBytes), PerToken: res.PerToken}
 		m.KL, m.NLL = *res.KL, res.NLL
 		return m, nil
+	}
+	for i, name := range otherNames(refs) { // first, since one may be of another model
+		m, err := measure(files[i], name)
+		if err != nil {
+			return nil, orInterrupted(ctx, err)
+		}
+		m.Name = name
+		others = append(others, m)
 	}
 	for _, f := range run.Files {
 		if slices.ContainsFunc(run.Models, func(m report.Model) bool { return m.ID == f.ID && !m.Searched }) {
@@ -73,13 +84,8 @@ func (s *session) addOthers(ctx context.Context, folder string, run *report.Run,
 		m.ID, m.Answer, m.Closeness = f.ID, true, objective.Closeness(m.KL.Value)
 		run.Models = append(slices.DeleteFunc(run.Models, func(m report.Model) bool { return m.Searched }), m) // scores of another text
 	}
-	for i, name := range otherNames(refs) {
-		m, err := measure(files[i], name)
-		if err != nil {
-			return nil, orInterrupted(ctx, err)
-		}
-		m.Name = name
-		others = append(others, run.AddOther(m))
+	for i, m := range others {
+		others[i] = run.AddOther(m)
 	}
 	return others, nil
 }

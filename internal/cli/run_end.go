@@ -106,6 +106,11 @@ func (s *session) checkAfter(ctx context.Context, p plan, f front.Front) {
 	r, err := s.checkFiles(ctx, paths, checkFlags{teacher: run.original(), context: longContext})
 	if err == nil {
 		s.keepChecks(p.folder, r)
+		for _, file := range r.Files {
+			if !file.Ran() {
+				s.say("warning the answers of %s were not checked: %s", file.Path, file.Problems[0].Text)
+			}
+		}
 	} else if ctx.Err() == nil {
 		s.say("warning the answers were not checked: %s", oneLine(err))
 	}

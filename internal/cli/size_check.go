@@ -2,9 +2,11 @@ package cli
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
 )
@@ -12,18 +14,19 @@ import (
 // sizeCheck is what a job and its model say before any work.
 type sizeCheck struct {
 	remarks   []string // for the user, each with a word of its own before it
-	pointless error    // why there is nothing to compress; nil: there is
+	pointless error    // why the run can bring nothing; nil: it can
 	files     int64    // bytes of all files that the run will write
 }
 
 // checkSizes looks at the sizes of a model and of what a job makes of it.
 func checkSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on sizeCheck) {
-	if bits := bitsOf(ck.FileBytes(), ck.Config().Parameters()); bits < 12 && job.Teacher == "" { // what was lost is lost
+	bits := bitsOf(ck.FileBytes(), ck.Config().Parameters())
+	if bits < 12 && job.Teacher == "" { // what was lost is lost
 		defer func() {
 			on.note("note    the model is quantized already, to %.1f bits per weight, and KL is measured from it as it is: start from the original in 16 bits if you can", bits)
 		}()
 	}
-	on.noteKept(ck.Config(), searched)
+	on.noteKept(ck.Config(), searched, bits < 12)
 	largest := searched.Bytes(make(search.Candidate, len(searched.Units)))
 	if job.Memory != "" {
 		on.files = largest
@@ -37,7 +40,7 @@ func checkSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on 
 			t, _ := search.ParseTarget(job.Target)
 			size = int64(t.Value * float64(ck.Config().Parameters()) / 8)
 		} else if whole > size && largest < size-size/20 {
-			on.note("note    the largest mix of --types takes %s, less than %s", megabytes(largest), f.Size)
+			on.note("note    the largest mix of --types takes %s, less than %s", megabytes(largest), megabytes(size))
 		}
 		on.files += min(size, largest)
 	}
@@ -84,11 +87,30 @@ var errPointless = usagef("there is nothing to compress: paretopress export writ
 // bitsOf returns the bits that a weight has in a file.
 func bitsOf(bytes, weights int64) float64 { return 8 * float64(bytes) / float64(max(1, weights)) }
 
+// bitsOfType returns the bits that a weight has in one of ggml's types.
+func bitsOfType(t packed.GGMLType) float64 { return bitsOf(t.Bytes(1, 256), 256) }
+
 // fitsAhead does what [sizeCheck.fit] does before the weights of a model are downloaded, which take
-// bytes or, if the cache has some of them, more.
+// bytes or, if the cache has some of them, more. It also refuses sizes that no type reaches.
 func fitsAhead(job jobs.Run, c model.Config, bytes int64) (on sizeCheck) {
 	if job.Memory == "" { // which is shared out by what the weights say
 		on.fit(job.Files(), max(bytes, 2*c.Parameters()))
+	}
+	if job.Space != jobs.SpaceQuant || job.Deployable != jobs.DeployableGGUF {
+		return on
+	}
+	bits := math.Inf(1) // of the smallest type
+	for _, t := range packed.GGMLTypes() {
+		bits = min(bits, bitsOfType(t))
+	}
+	flag := "--size"
+	if job.Memory != "" {
+		flag = "--memory"
+	}
+	for _, f := range job.Files() {
+		if size, err := search.ParseSize(f.Size); err == nil && bitsOf(size, c.Parameters()) < bits {
+			on.pointless = usagef("%s %s is out of reach: it leaves %.2f bits for each weight, and the smallest type has %.2f", flag, f.Size, bitsOf(size, c.Parameters()), bits)
+		}
 	}
 	return on
 }

@@ -8,11 +8,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/durable"
@@ -47,6 +49,10 @@ func Open(folder string) (*Collection, error) {
 		return nil, err
 	}
 	var own []string
+	var saved time.Time // of the manifest
+	if info, err := os.Stat(c.path(ManifestFile)); err == nil {
+		saved = info.ModTime()
+	}
 	if m, err := ReadManifest(folder); err == nil {
 		c.Manifest, own = m, slices.Concat(m.Names(), m.Loose)
 	} else if !errors.Is(err, fs.ErrNotExist) {
@@ -64,12 +70,25 @@ func Open(folder string) (*Collection, error) {
 			c.drop(p.Name)
 		case err != nil:
 			return nil, err
-		case info.Size() != p.Bytes:
+		case info.Size() != p.Bytes || !info.ModTime().Before(saved) && !c.intact(p):
 			return nil, fmt.Errorf("%s is not the file that publish wrote: move it away, and name its size in --sizes to get it again", c.path(p.Name))
 		}
 	}
 	_, err = c.ownText()
 	return c, err
+}
+
+// intact reports whether a file can be read and has its digest. That takes minutes for a collection
+// of a large model, so [Open] asks only about files that were written to after the manifest.
+func (c *Collection) intact(p Part) bool {
+	f, err := os.Open(c.path(p.Name))
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }() // opened for reading only
+	h := sha256.New()
+	_, err = io.Copy(h, f)
+	return err == nil && hex.EncodeToString(h.Sum(nil)) == p.SHA256
 }
 
 func (c *Collection) path(name string) string { return filepath.Join(c.Folder, name) }

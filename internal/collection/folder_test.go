@@ -160,6 +160,7 @@ func TestOpenLeavesOthersFilesAlone(t *testing.T) {
 	for want, change := range map[string]func(string) error{
 		"has notes.txt":              edit("notes.txt", more),
 		"is not the file":            edit("n-Q2_K.gguf", more),
+		"n-Q2_K.gguf is not":         edit("n-Q2_K.gguf", func(s string) string { return s[:len(s)-5] + "mine\n" }),
 		"README.md was edited":       edit(ReadmeFile, func(s string) string { return strings.Replace(s, "# n GGUF", "# mine", 1) }),
 		"that publish does not give": edit(ManifestFile, func(s string) string { return strings.Replace(s, `"n-Q2_K.gguf"`, `"../n-Q2_K.gguf"`, 1) }),
 		"has README.md":              func(folder string) error { return os.Remove(filepath.Join(folder, ManifestFile)) },

@@ -61,6 +61,11 @@ func (p *page) introduction() {
 		p.block("**A file named %s has the size of llama.cpp's preset %[1]s, but its own mix of types.** The same goes for every preset name here: "+
 			"each matrix got its type by how much it matters to this model's predictions. All types are llama.cpp's own ([which ones](#types-inside)).", preset)
 	}
+	for i, f := range p.Files[1:] {
+		if before := p.Files[i]; f.KL == before.KL && maps.Equal(f.Types, before.Types) {
+			p.block("**%s has the same weights as %s**, and is smaller than its name says: more bytes would bring it no closer to the original.", f.Size, before.Size)
+		}
+	}
 }
 
 func (p *page) advice() {

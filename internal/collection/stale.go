@@ -80,7 +80,7 @@ const (
 	Current    = "current"    // the base's branch is at the commit that it was made from
 	Stale      = "stale"      // the branch has moved on
 	Unfinished = "unfinished" // publish was stopped while it added or uploaded files
-	Fixed      = "fixed"      // the base is a local model or a commit, so there is nothing to ask
+	Fixed      = "pinned"     // the base is a local model or a commit, so there is nothing to ask
 	Unknown    = "unknown"    // the manifest or the hub's answer is missing
 )
 
