@@ -5,8 +5,11 @@ import (
 	"strings"
 )
 
-// LabelProblem is the label of the lines that name a problem.
-const LabelProblem = "problem"
+// Labels of lines that other output picks out.
+const (
+	LabelKL      = "kl" // at the short context
+	LabelProblem = "problem"
+)
 
 // Lines returns a result for people, without its verdict and its notes. Each line is a label and a
 // sentence.
@@ -36,7 +39,7 @@ func (r Result) Lines() (lines [][2]string) {
 		add("drafts", "%s", d.text())
 	}
 	if d := r.Short; d != nil {
-		add("kl", "%s at %d tokens of context: %s%s", d.KL.Text(4), d.Context, d.Words, d.noiseText())
+		add(LabelKL, "%s at %d tokens of context: %s%s", d.KL.Text(4), d.Context, d.Words, d.noiseText())
 	}
 	if d := r.Long; d != nil {
 		add("", "%s at %d, on tokens that have %.4f at %d%s", d.KL.Text(4), d.Context, d.AtShort.Value, r.Short.Context, d.noiseText())

@@ -12,12 +12,14 @@ import (
 // larger, and by what it is better: "12 % smaller" or, if it has the same size, "3.1x closer" by
 // the KL divergence, or "as good" or "equal" where [objective.Ranks] does not rank them. ok is false
 // if there is no such point, or if either was not measured.
+// In a run that knows the speed of its models, the point is no slower either.
 func (f Front) Against(b Baseline) (p Point, by string, ok bool) {
 	if b.HeldOut == nil {
 		return p, "", false
 	}
 	at := slices.IndexFunc(f.Points, func(p Point) bool {
-		return p.HeldOut != nil && (p.Bytes <= b.Bytes || objective.SameSize(p.Bytes, b.Bytes)) && p.HeldOut.KL.Value <= b.HeldOut.KL.Value
+		return p.HeldOut != nil && (p.Bytes <= b.Bytes || objective.SameSize(p.Bytes, b.Bytes)) && p.HeldOut.KL.Value <= b.HeldOut.KL.Value &&
+			(b.Decode == 0 || p.Decode <= b.Decode)
 	})
 	if at < 0 {
 		return p, "", false

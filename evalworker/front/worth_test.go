@@ -61,6 +61,11 @@ func TestAgainst(t *testing.T) {
 			t.Errorf("%d bytes with KL %v: %s, %q, want %s, %q", c.bytes, c.kl, p.ID, by, c.id, c.by)
 		}
 	}
+	fast := Baseline{Compressed: point("fast", 25000, 0.04).Compressed}
+	fast.Decode, f.Points[1].Decode, f.Points[2].Decode = 100, 101, 100
+	if p, _, _ := f.Against(fast); p.ID != "b" {
+		t.Errorf("a fast preset is replaced by %q, want the point that is as fast", p.ID)
+	}
 	f.Baselines = []Baseline{{Compressed: Compressed{ID: "q3", HeldOut: scored(0.02)}, Kinds: []string{"Q3_K_S"}}}
 	f.Baselines[0].Bytes = 19990
 	want := "The types of llama.cpp's preset Q3_K_S, of the same size, are 2 times as far from the original."

@@ -371,15 +371,24 @@ func (s *session) printBaselines(f front.Front) {
 // printPresets prints llama.cpp's presets, each with the point that takes its place: see
 // [front.Front.Against].
 func (s *session) printPresets(f front.Front) {
+	head := []string{">SIZE", ">KL"}
+	if slices.ContainsFunc(f.Baselines, func(b front.Baseline) bool { return b.Decode > 0 }) {
+		head = append(head, ">DECODE")
+	}
+	cells := func(m front.Compressed) []string {
+		return []string{megabytes(m.Bytes), small(m.HeldOut.KL.Value), rate(m.Decode)}[:len(head)]
+	}
 	var rows [][]string
 	for _, b := range f.Baselines {
 		names := b.Presets()
 		if b.HeldOut == nil || len(names) == 0 {
 			continue
 		}
-		row := []string{strings.Join(names, ", "), megabytes(b.Bytes), small(b.HeldOut.KL.Value), "-", "", "", ""}
+		row := append([]string{strings.Join(names, ", ")}, cells(b.Compressed)...)
 		if p, by, ok := f.Against(b); ok {
-			row = append(row[:3], p.ID, megabytes(p.Bytes), small(p.HeldOut.KL.Value), by)
+			row = slices.Concat(row, []string{p.ID}, cells(p.Compressed), []string{by})
+		} else {
+			row = slices.Concat(row, []string{"-"}, make([]string, len(row)))
 		}
 		rows = append(rows, row)
 	}
@@ -389,8 +398,8 @@ func (s *session) printPresets(f front.Front) {
 	if f.Target == "" { // else below the other baselines
 		fmt.Fprintln(s.Stdout)
 	}
-	table(s.Stdout, []string{"LLAMA.CPP PRESET", ">SIZE", ">KL", "REPLACED BY", ">SIZE", ">KL", ">WHICH IS"}, rows)
-	s.printf("These presets have llama.cpp's types and this run's rounding, so its own files are further off.\n\n")
+	table(s.Stdout, slices.Concat([]string{"LLAMA.CPP PRESET"}, head, []string{"REPLACED BY"}, head, []string{">WHICH IS"}), rows)
+	s.printf("These presets have llama.cpp's types with this run's rounding, which loses less than llama-quantize's.\n\n")
 }
 
 // printRows prints the short form of a front in a status.

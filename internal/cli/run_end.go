@@ -37,6 +37,9 @@ func (s *session) printEnd(ctx context.Context, p plan, f front.Front) {
 			says = append(says, fmt.Sprintf("%s (KL %s)", objective.Closeness(m.HeldOut.KL.Value), small(m.HeldOut.KL.Value)))
 		}
 		c, checked := checks[file.ID]
+		if at := slices.IndexFunc(c.Lines, func(line [2]string) bool { return line[0] == check.LabelKL }); at >= 0 && m.HeldOut == nil {
+			says = append(says, "KL "+c.Lines[at][1])
+		}
 		if checked {
 			says = append(says, "it "+c.Verdict)
 		}

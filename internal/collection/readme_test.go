@@ -45,7 +45,11 @@ func TestReadme(t *testing.T) {
 		"| [Q4_K_M](n-Q4_K_M.gguf) | 11.00 GB | 5.50 | 0.0120 ± 0.0012 | 98.8 % | "+objective.Closeness(0.012)+" |",
 		"](sizes.png)", "llama-server -hf me/n-GGUF:Q3_K_M -c 8192", "ollama run hf.co/me/n-GGUF:Q3_K_M", "lms get https://huggingface.co/me/n-GGUF@Q3_K_M",
 		"| Q2_K | `q6_K` 70 %, `q4_K` 30 %, `q8_0` \\<1 % |", "paretopress publish hf:o/n@aaaa", "| 7,000,000,000 | `digest-Q2_K` |",
-		"!How they answer", "!gguf-split")
+		"!How they answer", "!gguf-split", "!same weights")
+
+	m := largeModel()
+	m.Files[4].KL = m.Files[3].KL
+	checkPage(t, m, "**Q8_0 has the same weights as Q6_K**")
 }
 
 func TestReadmeOfPartsSearchesAndAnswers(t *testing.T) {
