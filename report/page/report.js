@@ -85,6 +85,17 @@ function addLabels(list, target, kl, gap) {
   ];
 }
 
+// presetsWithRoom returns the presets whose names do not cover each other, the best known first.
+function presetsWithRoom(baselines, width, height, kl) {
+  const [least, most] = d3.extent(models, m => m.bytes), rows = height / Math.log(kl.domain[1] / kl.domain[0]);
+  const covers = (a, b) => Math.abs(a.bytes - b.bytes) / (most - least) * width < 80 && Math.abs(Math.log(a.kl.value / b.kl.value)) * rows < 16;
+  const kept = [];
+  for (const m of d3.sort(baselines.filter(m => m.presets && width > 600), m => !/^Q\d_(K|K_M|0)$/.test(m.presets[0]))) {
+    if (!kept.some(other => covers(m, other))) kept.push(m);
+  }
+  return kept;
+}
+
 // drawFront plots size against KL.
 function drawFront(width) {
   const drawn = models.filter(m => m.kl.value > 0); // a logarithm has no 0
@@ -92,7 +103,7 @@ function drawFront(width) {
   const points = drawn.filter(m => !m.kinds), baselines = drawn.filter(m => m.kinds && !m.name), others = drawn.filter(m => m.name);
   const shade = m => m.name ? "var(--other)" : m.kinds ? "var(--base)" : colour(m.run);
   const {y: kl, axis} = logarithmic(drawn.map(y)), height = Math.max(300, Math.min(460, width * 0.6));
-  const labelled = runs.length > 1 ? others : runs[0].target ? drawn : drawn.filter(m => m.name || m.presets && width > 600); // where there is room
+  const labelled = runs.length > 1 ? others : runs[0].target ? drawn : [...others, ...presetsWithRoom(baselines, width, height, kl)];
   const labels = labelled.length > 0 ? addLabels(labelled, runs[0].target, kl, 18 / height * Math.log(kl.domain[1] / kl.domain[0])) : null;
   const plot = Plot.plot({
     ariaLabel: "Size against KL divergence", width, height, marginLeft: 58, marginBottom: 40, y: kl,
