@@ -97,7 +97,7 @@ func (s *session) benchTypes(ctx context.Context, ref string, threads int) (err 
 		if err != nil {
 			return err
 		}
-		bits := 8 * float64(ck.FileBytes()) / float64(c.Parameters())
+		bits := bitsOfModel(ck)
 		add("the file, by its types", bits, speed.OfTypes(t, c, typesOf(ck)))
 		add("the file, measured", bits, measured)
 	}

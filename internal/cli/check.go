@@ -194,7 +194,9 @@ func (s *session) checkFiles(ctx context.Context, paths []string, cf checkFlags)
 			return r, usagef("%s and %s: %w", cf.teacher, paths[places[i]], err)
 		}
 	}
-	if bits := bitsOf(ck.FileBytes(), ck.Config().Parameters()); bits < 8 || slices.ContainsFunc(files, func(f *model.Checkpoint) bool { return bits < 12 && f.FileBytes() > ck.FileBytes() }) {
+	// An original in Q8_0 serves for files that are smaller than it.
+	larger := slices.ContainsFunc(files, func(f *model.Checkpoint) bool { return f.FileBytes() > ck.FileBytes() })
+	if bits := bitsOfModel(ck); bits < 8 || larger && quantized(ck) {
 		s.say("warning --teacher is quantized itself, to %.1f bits per weight, and files are measured from it as it is: name the original in 16 bits", bits)
 	}
 	rt, err := s.runtimeFor(ctx, cf.evaluator, ck, files)

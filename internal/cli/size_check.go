@@ -20,13 +20,12 @@ type sizeCheck struct {
 
 // checkSizes looks at the sizes of a model and of what a job makes of it.
 func checkSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on sizeCheck) {
-	bits := bitsOf(ck.FileBytes(), ck.Config().Parameters())
-	if bits < 12 && job.Teacher == "" { // what was lost is lost
+	if quantized(ck) && job.Teacher == "" { // what was lost is lost
 		defer func() {
-			on.note("note    the model is quantized already, to %.1f bits per weight, and KL is measured from it as it is: start from the original in 16 bits if you can", bits)
+			on.note("note    the model is quantized already, to %.1f bits per weight, and KL is measured from it as it is: start from the original in 16 bits if you can", bitsOfModel(ck))
 		}()
 	}
-	on.noteKept(ck.Config(), searched, bits < 12)
+	on.noteKept(ck.Config(), searched, quantized(ck))
 	largest := searched.Bytes(make(search.Candidate, len(searched.Units)))
 	if job.Memory != "" {
 		on.files = largest
@@ -86,6 +85,14 @@ var errPointless = usagef("there is nothing to compress: paretopress export writ
 
 // bitsOf returns the bits that a weight has in a file.
 func bitsOf(bytes, weights int64) float64 { return 8 * float64(bytes) / float64(max(1, weights)) }
+
+// bitsOfModel returns the bits that a weight has in a model's files.
+func bitsOfModel(ck *model.Checkpoint) float64 {
+	return bitsOf(ck.FileBytes(), ck.Config().Parameters())
+}
+
+// quantized reports whether a model's files are too small for weights in 16 bits.
+func quantized(ck *model.Checkpoint) bool { return bitsOfModel(ck) < 12 }
 
 // bitsOfType returns the bits that a weight has in one of ggml's types.
 func bitsOfType(t packed.GGMLType) float64 { return bitsOf(t.Bytes(1, 256), 256) }
