@@ -94,7 +94,12 @@ func (w *Workbench) WriteFiles(ctx context.Context, in payload.WriteFilesInput, 
 // place when it is done again.
 func WroteBefore(path string, job jobs.Run) bool {
 	command, err := job.CommandLine()
-	return err == nil && writer.MadeBy(path, command)
+	if err == nil && writer.MadeBy(path, command) {
+		return true
+	}
+	was := job.Device
+	job.Device = "" // before there was a default
+	return was == jobs.DeviceAny && WroteBefore(path, job)
 }
 
 // writeFile exports a point in the form that the runtime of the job loads. The numerics of the

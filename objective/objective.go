@@ -6,6 +6,8 @@
 // each.
 package objective
 
+import "fmt"
+
 // Objective is a quantity that compressed models are compared by. Smaller is better.
 type Objective struct {
 	Name  string // key in files
@@ -52,6 +54,14 @@ type Size struct {
 type Times struct {
 	Prefill int64 `json:"prefill,omitempty"` // nanoseconds for a token of a prompt
 	Decode  int64 `json:"decode,omitempty"`  // nanoseconds for a generated token
+}
+
+// Speed returns the generated tokens a second, with three digits or as a whole number.
+func (t Times) Speed() string {
+	if r := 1e9 / float64(t.Decode); r < 100 {
+		return fmt.Sprintf("%.3g", r)
+	}
+	return fmt.Sprintf("%.0f", 1e9/float64(t.Decode))
 }
 
 // Of returns the value of an objective. It panics if there is no such objective.

@@ -4,19 +4,20 @@ import "github.com/paretopress/paretopress/objective"
 
 // Run is what a report shows of a run. As JSON it is the data of the HTML report.
 type Run struct {
-	ID         string  `json:"id"`          // names the run on the command line
-	Model      string  `json:"model"`       // name of the model
-	Target     string  `json:"target"`      // of the search; empty: the whole front
-	Partial    bool    `json:"partial"`     // the run had not finished
-	DenseBytes int64   `json:"dense_bytes"` // size of the model with 16 bits per weight
-	Quantized  bool    `json:"quantized"`   // the search chose numbers of bits
-	Units      []Unit  `json:"units"`       // in forward order of the model
-	Models     []Model `json:"models"`      // points of the front, then healed ones, then baselines
-	Trials     []Trial `json:"trials"`      // evaluations of the search, in its order
-	Best       string  `json:"best"`        // id of the model that the run ends with, the last of several; empty: none yet
-	Files      []File  `json:"files"`       // that the run writes, from the smallest to the largest
-	Command    string  `json:"command"`     // repeats the run
-	Export     string  `json:"export"`      // writes the model with the id POINT to a file
+	ID         string  `json:"id"`                    // names the run on the command line
+	Model      string  `json:"model"`                 // name of the model
+	Target     string  `json:"target"`                // of the search; empty: the whole front
+	Partial    bool    `json:"partial"`               // the run had not finished
+	DenseBytes int64   `json:"dense_bytes"`           // size of the model with 16 bits per weight
+	DenseSpeed float64 `json:"dense_speed,omitempty"` // its generated tokens a second; 0: not known
+	Quantized  bool    `json:"quantized"`             // the search chose numbers of bits
+	Units      []Unit  `json:"units"`                 // in forward order of the model
+	Models     []Model `json:"models"`                // points of the front, then healed ones, then baselines
+	Trials     []Trial `json:"trials"`                // evaluations of the search, in its order
+	Best       string  `json:"best"`                  // id of the model that the run ends with, the last of several; empty: none yet
+	Files      []File  `json:"files"`                 // that the run writes, from the smallest to the largest
+	Command    string  `json:"command"`               // repeats the run
+	Export     string  `json:"export"`                // writes the model with the id POINT to a file
 	// Starts are the ways to run the answer within the memory that the job gives, if it does.
 	Starts []Start `json:"starts,omitempty"`
 	// Inputs are names and values, such as digests, of what the results depend on.

@@ -24,9 +24,12 @@ type Pace struct {
 	Front bool
 }
 
-// tieShare is the share of its cost within which a candidate counts as good as the cheapest one. KL
+// Of returns the sum of the times of a candidate's levels.
+func (p Pace) Of(c Candidate) int64 { return sumOf(p.Times, c) }
+
+// TieShare is the share of its cost within which a candidate counts as good as the cheapest one. KL
 // divergences on held-out text have standard errors of 3 to 10 %.
-const tieShare = 0.03
+const TieShare = 0.03
 
 // fasterShares are the shares by which the faster candidates of a front may cost more than the
 // cheapest one of their size, and fasterTargets is the number of sizes that have them.
@@ -69,6 +72,19 @@ func (s *Space) Fastest(t Target, times [][]int64) (Candidate, error) {
 		return nil, err
 	}
 	return s.fastest(g, times), nil
+}
+
+// CheapestWithin is [Space.CheapestAt] for a candidate that keeps to the limit of a pace, if there is
+// one. If none does, it returns the fastest.
+func (s *Space) CheapestWithin(t Target, costs [][]float64, p Pace) (Candidate, error) {
+	if err := validateTimes(s, p.Times); err != nil {
+		return nil, err
+	}
+	g, err := s.goal(t)
+	if err != nil {
+		return nil, err
+	}
+	return s.cheapestWithin(g, costs, p.Times, p.Limit, knapsackStates), nil
 }
 
 func (s *Space) fastest(g goal, times [][]int64) Candidate {
@@ -161,7 +177,7 @@ func (g *guided) pace(p Pace, costs [][]float64, asked int) error {
 			return err
 		}
 		r := guidedRung{Target: t, Size: firstSize, Compare: compareWindows, Limit: p.Limit}
-		if p.Limit == 0 || share > tieShare {
+		if p.Limit == 0 || share > TieShare {
 			r.Parent = g.space.fastestAmong(goal, costs, p.Times, share)
 			r.Limit = sumOf(p.Times, r.Parent)
 		} else {
@@ -185,7 +201,7 @@ func (g *guided) pace(p Pace, costs [][]float64, asked int) error {
 		}
 	}
 	for i, r := range g.Rungs {
-		if err := add(r.Target, tieShare, i >= len(g.Rungs)-asked); err != nil {
+		if err := add(r.Target, TieShare, i >= len(g.Rungs)-asked); err != nil {
 			return err
 		}
 	}

@@ -76,7 +76,7 @@ func TestPace(t *testing.T) {
 	}
 	costs := table.Costs()
 	best, _ := first(nil)
-	if tie, _ := first(&Pace{Times: times}); sumOf(times, tie[0]) >= sumOf(times, best[0]) || sumOf(costs, tie[0]) > (1+tieShare)*sumOf(costs, best[0]) {
+	if tie, _ := first(&Pace{Times: times}); sumOf(times, tie[0]) >= sumOf(times, best[0]) || sumOf(costs, tie[0]) > (1+TieShare)*sumOf(costs, best[0]) {
 		t.Errorf("without a limit %d ns and cost %v, the best has %d and %v", sumOf(times, tie[0]), sumOf(costs, tie[0]), sumOf(times, best[0]), sumOf(costs, best[0]))
 	}
 	limit := sumOf(times, best[0]) * 9 / 10

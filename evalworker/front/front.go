@@ -3,6 +3,7 @@ package front
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -44,11 +45,13 @@ type Front struct {
 	Points      []Point    `json:"points"`    // the front: each better than all smaller ones beyond the noise, or an answer
 	Baselines   []Baseline `json:"baselines"` // models to compare the points with
 	// Mixes are the mixes of levels that healing chooses the answer from, the best before it first.
-	Mixes   []Compressed `json:"mixes,omitempty"`
-	Healed  []Healed     `json:"healed,omitempty"`  // points after fine-tuning, in the order of Points
-	Files   []File       `json:"files,omitempty"`   // that the run writes, from the smallest to the largest
-	Shares  *jobs.Shares `json:"memory,omitempty"`  // how the memory that the job gives is shared out
-	Partial bool         `json:"partial,omitempty"` // the run had not finished when this was written
+	Mixes  []Compressed `json:"mixes,omitempty"`
+	Healed []Healed     `json:"healed,omitempty"` // points after fine-tuning, in the order of Points
+	Files  []File       `json:"files,omitempty"`  // that the run writes, from the smallest to the largest
+	Shares *jobs.Shares `json:"memory,omitempty"` // how the memory that the job gives is shared out
+	// Original has the times of the model in 16 bits on the job's device, if it has one.
+	Original *objective.Times `json:"original,omitempty"`
+	Partial  bool             `json:"partial,omitempty"` // the run had not finished when this was written
 
 	listed bool // Files were read, and not derived for a run of an earlier version
 }
@@ -154,7 +157,7 @@ func (f Front) Start(c jobs.Cache) string {
 	if f.Shares == nil || len(f.Files) == 0 {
 		return ""
 	}
-	return c.Start(f.Files[0].Path)
+	return strings.TrimSpace(c.Start(f.Files[0].Path) + " " + f.Files[0].Split)
 }
 
 // TaskScore says how well a model answers multiple-choice questions; see package task.

@@ -34,13 +34,13 @@ func TestOneAnswer(t *testing.T) {
 		best   string
 		chosen []string
 	}{
-		"target":          {target, Front{Points: []Point{point("a", 3000, 0.3, false), points[1]}}, []File{{"m-4kB.gguf", "b", "4kB"}}, "b", []string{"b"}},
-		"healed":          {target, Front{Points: points[1:2], Healed: []Healed{healed("b", 4000, 0.1)}}, []File{{"m-4kB.gguf", "b-healed", "4kB"}}, "b-healed", []string{"b-healed"}},
-		"worse by it":     {target, Front{Points: points[1:2], Healed: []Healed{healed("b", 4000, 0.3)}}, []File{{"m-4kB.gguf", "b", "4kB"}}, "b", []string{"b"}},
-		"several files":   {whole, Front{Points: points}, []File{{"m-4kB.gguf", "b", "4kB"}, {"m-6kB.gguf", "c", "6kB"}}, "c", []string{"b", "c"}},
-		"no longer fits":  {whole, Front{Points: points, Healed: []Healed{healed("b", 4100, 0.01)}}, []File{{"m-4kB.gguf", "b", "4kB"}, {"m-6kB.gguf", "b-healed", "6kB"}}, "b-healed", []string{"b", "b-healed"}},
+		"target":          {target, Front{Points: []Point{point("a", 3000, 0.3, false), points[1]}}, []File{{Path: "m-4kB.gguf", ID: "b", Size: "4kB"}}, "b", []string{"b"}},
+		"healed":          {target, Front{Points: points[1:2], Healed: []Healed{healed("b", 4000, 0.1)}}, []File{{Path: "m-4kB.gguf", ID: "b-healed", Size: "4kB"}}, "b-healed", []string{"b-healed"}},
+		"worse by it":     {target, Front{Points: points[1:2], Healed: []Healed{healed("b", 4000, 0.3)}}, []File{{Path: "m-4kB.gguf", ID: "b", Size: "4kB"}}, "b", []string{"b"}},
+		"several files":   {whole, Front{Points: points}, []File{{Path: "m-4kB.gguf", ID: "b", Size: "4kB"}, {Path: "m-6kB.gguf", ID: "c", Size: "6kB"}}, "c", []string{"b", "c"}},
+		"no longer fits":  {whole, Front{Points: points, Healed: []Healed{healed("b", 4100, 0.01)}}, []File{{Path: "m-4kB.gguf", ID: "b", Size: "4kB"}, {Path: "m-6kB.gguf", ID: "b-healed", Size: "6kB"}}, "b-healed", []string{"b", "b-healed"}},
 		"no files":        {jobs.Run{}, Front{Points: points}, nil, "d", []string{"a", "b", "c", "d"}},
-		"folder for vllm": {jobs.Run{Model: "/m", Deployable: jobs.DeployableVLLM, Target: "bpw=4"}, Front{Points: points[1:2]}, []File{{"m-4bpw", "b", "4bpw"}}, "b", []string{"b"}},
+		"folder for vllm": {jobs.Run{Model: "/m", Deployable: jobs.DeployableVLLM, Target: "bpw=4"}, Front{Points: points[1:2]}, []File{{Path: "m-4bpw", ID: "b", Size: "4bpw"}}, "b", []string{"b"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := c.front

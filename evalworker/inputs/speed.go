@@ -17,22 +17,22 @@ import (
 // checkSpeed returns an error that names the fastest mix if a job asks for more speed than any mix of
 // its smallest size has. It matches [search.ErrUnreachable].
 func checkSpeed(r *rundir.Run, c model.Config) error {
-	if !r.Job.Paced() {
+	if r.Job.Speed == 0 {
 		return nil
 	}
 	if err := r.SetReads(speed.ReadsOf(c, r.Space)); err != nil {
 		return err
 	}
-	job := r.SearchJob()
-	target := job.Target
+	target := r.SearchJob().Target
 	if sizes := r.Sizes(); len(sizes) > 0 {
 		target = slices.MinFunc(sizes, func(a, b search.Target) int { return cmp.Compare(a.Value, b.Value) })
 	}
-	fastest, err := r.Space.Fastest(target, job.Pace.Times)
+	pace, time := r.Clock.Pace(r.BytesOf(target), 0)
+	fastest, err := r.Space.Fastest(target, pace.Times)
 	if err != nil {
 		return err
 	}
-	most := 1e9 / float64(r.Size(fastest).Decode)
+	most := 1e9 / float64(time+pace.Of(fastest))
 	if most >= r.Job.Speed {
 		return nil
 	}

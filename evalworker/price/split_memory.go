@@ -67,14 +67,20 @@ func SplitMemory(ctx context.Context, h *host.Host, r *rundir.Run, report payloa
 	if err := priceCache(ctx, h, r, s, o, text, report); err != nil {
 		return err
 	}
+	reads := 0.0
+	if r.Job.OnDevice() {
+		if reads, err = cacheReads(s.Config(), holding, length/2); err != nil {
+			return err
+		}
+	}
 	all, batch := useful(o.pairs(holding, length)), 0
-	best, loss, err := bestPair(r, all, memory)
+	best, loss, err := bestPair(r, all, memory, reads)
 	if err != nil {
 		return err
 	}
 	if !vllm {
 		small := useful(o.pairs(holding.Batch(smallBatch), length))
-		b, l, err := bestPair(r, small, memory)
+		b, l, err := bestPair(r, small, memory, reads)
 		if err != nil {
 			return err
 		}
@@ -83,7 +89,8 @@ func SplitMemory(ctx context.Context, h *host.Host, r *rundir.Run, report payloa
 		}
 	}
 	if best < 0 {
-		return fault.Mark(fault.ErrJob, checkMemory(holding, r.Space, r.Job, o, length, trained))
+		slow := fmt.Errorf("--speed %v: no mix of weights and cache within %s is as fast when half of a context of %d tokens is full; a shorter --context is faster", r.Job.Speed, r.Job.Memory, length)
+		return fault.Mark(fault.ErrJob, cmp.Or(checkMemory(holding, r.Space, r.Job, o, length, trained), slow))
 	}
 	pair := all[best]
 	cache := func(p pricedPair, n int) jobs.PricedCache {
@@ -97,7 +104,7 @@ func SplitMemory(ctx context.Context, h *host.Host, r *rundir.Run, report payloa
 	if err != nil {
 		return err
 	}
-	out := jobs.Shares{PricedCache: cache(pair, length), Memory: memory, WeightsBytes: memory - pair.beside, CacheBytes: held.Cache, ComputeBytes: held.Compute, Priced: len(text)}
+	out := jobs.Shares{PricedCache: cache(pair, length), Memory: memory, WeightsBytes: memory - pair.beside, CacheBytes: held.Cache, ComputeBytes: held.Compute, Priced: len(text), CacheReads: reads}
 	longest := 0
 	if vllm { // the folder has the scales of this one or none
 		all = all[best : best+1]
@@ -114,33 +121,8 @@ func SplitMemory(ctx context.Context, h *host.Host, r *rundir.Run, report payloa
 		return err
 	}
 	r.Job.Target = out.Target()
+	r.SetShares(&out)
 	return nil
-}
-
-// bestPair returns the index of the pair with the least sum of costs, its own and the costs of the
-// weights that it leaves room for, and this sum; -1 if none leaves enough.
-func bestPair(r *rundir.Run, all []pricedPair, memory int64) (best int, least float64, err error) {
-	levels := r.Costs.Costs()
-	best, least = -1, math.Inf(1)
-	for i, p := range all {
-		c, err := r.Space.CheapestAt(search.Target{Kind: search.TargetSize, Value: float64(memory - p.beside)}, levels)
-		if errors.Is(err, search.ErrUnreachable) || memory <= p.beside {
-			continue
-		}
-		if err != nil {
-			return best, least, err
-		}
-		sum := p.kl
-		for u, l := range c {
-			if r.Space.Active(c, u) {
-				sum += levels[u][l]
-			}
-		}
-		if sum < least {
-			best, least = i, sum
-		}
-	}
-	return best, least, nil
 }
 
 // CheckSplit returns an error for a job whose memory cannot be shared out, before it begins.

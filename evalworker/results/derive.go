@@ -70,6 +70,11 @@ func deriveFront(r *rundir.Run, in payload.ReportInput) (*reportBuilder, front.F
 		rep.chooseHealed(&result)
 	}
 	result.Files = result.FilesOf(r.Job)
+	if r.Job.OnDevice() {
+		if err := rep.onDevice(&result); err != nil {
+			return nil, front.Front{}, err
+		}
+	}
 	if r.Job.Memory != "" {
 		if result.Shares, err = jobs.ReadShares(r.Folder); err != nil {
 			return nil, front.Front{}, err

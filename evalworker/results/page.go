@@ -70,6 +70,9 @@ func page(r *rundir.Run, front front.Front) (report.Run, error) {
 	if err != nil {
 		return out, err
 	}
+	if front.Original != nil {
+		out.DenseSpeed = 1e9 / float64(front.Original.Decode)
+	}
 	out.Export, out.Starts = exportCommand(r.Job, out.ID), starts(front)
 	if best, ok := front.Best(); ok {
 		out.Best = best.ID

@@ -192,7 +192,7 @@ func (p *reportBuilder) better(id string, of *finalScore) (best *finalScore, as 
 		if f.score == nil || f.score.Means().KL.Value >= lowest {
 			continue
 		}
-		if p.run.Job.Paced() && p.run.Size(f.candidate).Decode > p.run.Size(of.candidate).Decode {
+		if p.run.Job.OnDevice() && p.run.Size(f.candidate).Decode > p.run.Size(of.candidate).Decode {
 			continue // the point has given up quality for its speed
 		}
 		if at := slices.IndexFunc(f.roles, func(r Role) bool { return r.Of == id && r.Role != RolePoint }); at >= 0 {

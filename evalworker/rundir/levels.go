@@ -76,7 +76,7 @@ func (r *Run) BlockOf(module string) int {
 
 // Size returns what a candidate costs without evaluating it.
 func (r *Run) Size(c search.Candidate) objective.Size {
-	s := objective.Size{Bytes: r.Space.Bytes(c), Times: r.times.Of(c)}
+	s := objective.Size{Bytes: r.Space.Bytes(c), Times: r.timesOf(c)}
 	for u, i := range c {
 		if !r.Space.Active(c, u) {
 			continue

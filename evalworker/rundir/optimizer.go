@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
 )
 
@@ -26,10 +24,8 @@ func (r *Run) SearchJob() search.Job {
 		Space: r.Space, Table: r.Costs, Target: target, Sizes: r.Sizes(), Seed: r.Job.Seed, Budget: r.Job.Budget,
 		SeqLen: r.Prepared.SeqLen, Windows: len(r.Prepared.Search),
 	}
-	if r.reads != nil {
-		pace := r.times.Pace(r.Job.Speed)
-		pace.Front = slices.Contains(r.Job.Objectives, objective.Decode.Name)
-		job.Pace = &pace
+	if r.Clock != nil {
+		job.Pace = r.pace(target)
 	}
 	if r.Job.Schedule == jobs.SchedulePublished {
 		// The number of sub-blocks of a type, and how many of them to drop. Only the drop space

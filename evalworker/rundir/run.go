@@ -28,7 +28,7 @@ type Run struct {
 	Levels   [][]level.Level // of Space, by unit and index
 	Costs    *search.Table   // nil unless the search needs it and has begun, see OpenSearch
 	times    *speed.Table    // nil unless the job is timed and the search has begun
-	reads    *speed.Reads    // what times follow from if the job has a device
+	Clock    *speed.Clock    // nil unless the job has a device and the search has begun
 	Text     *corpus.Split   // of a run that has no folder yet; nil: the folder has it
 	Upload   bank.Remote     // takes the scores of a folder that is a worker's copy; nil in the original
 }
@@ -55,23 +55,9 @@ func (r *Run) setSpace(s *search.Space) error {
 	if err != nil {
 		return fault.Mark(fault.ErrUnsupported, err)
 	}
-	if r.Space, r.Levels = s, levels; r.reads != nil {
-		return r.SetReads(*r.reads)
+	if r.Space, r.Levels = s, levels; r.Clock != nil {
+		r.Clock.Space, r.Clock.Levels = s, levels
 	}
-	return nil
-}
-
-// SetReads gives a run whose job has a device the times of its levels, from what a token reads of
-// each unit.
-func (r *Run) SetReads(reads speed.Reads) error {
-	d, err := r.Job.DeviceTable()
-	if err != nil {
-		return fault.Mark(fault.ErrJob, err)
-	}
-	if len(reads.Units) != len(r.Levels) {
-		return fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s has %d units, the space %d", jobdir.Speed, len(reads.Units), len(r.Levels)))
-	}
-	r.reads, r.times = &reads, reads.On(d, r.Levels)
 	return nil
 }
 

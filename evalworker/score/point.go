@@ -50,8 +50,8 @@ func (p *Point) describe(c *export.Card) {
 	if m := p.front.Shares; m != nil && p.Bytes <= m.WeightsBytes {
 		c.Notes = append(c.Notes, fmt.Sprintf("Runs within %s of memory by: `%s`", p.Run.Job.Memory, m.Start(c.Title)))
 	}
-	if p.Run.Job.Paced() {
-		c.Notes = append(c.Notes, fmt.Sprintf("By the speed of its types it generates %.3g tokens a second on the device that it was made for.", 1e9/float64(p.Decode)))
+	if p.Run.Job.OnDevice() {
+		c.Notes = append(c.Notes, fmt.Sprintf("By the speed of its types it generates %s tokens a second on the device that it was made for (%s).", p.Speed(), p.front.OtherSpeeds(p.Bytes)))
 	}
 	c.Seed = &p.Run.Job.Seed
 	add := func(name string, bytes int64, m *front.Measured) {

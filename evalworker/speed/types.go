@@ -2,7 +2,6 @@ package speed
 
 import (
 	"github.com/paretopress/paretopress/internal/device"
-	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
@@ -12,7 +11,8 @@ import (
 // It is the content of the speed.json of a run with a device.
 type Reads struct {
 	Blocks int           `json:"blocks"`
-	Units  []device.Rate `json:"units"` // weights that a token is multiplied with, in the order of the space
+	Units  []device.Rate `json:"units"`  // weights that a token is multiplied with, in the order of the space
+	Places []Place       `json:"places"` // of the same units
 }
 
 // matrixReads returns the weights of each matrix that a token is multiplied with. It passes some
@@ -22,7 +22,7 @@ func matrixReads(c model.Config) map[string]device.Rate {
 	reads, mtp := map[string]device.Rate{}, c.MTP()
 	for _, m := range c.Matrices() {
 		n := float64(m.Rows) * float64(m.Cols)
-		if m.Count > 1 && m.Count == c.Experts.Count {
+		if isExperts(c, m) {
 			n = n * float64(c.Experts.Used) / float64(m.Count)
 		}
 		switch {
@@ -47,40 +47,20 @@ func OfTypes(d device.Table, c model.Config, kind func(model.Module) string) obj
 
 // ReadsOf returns what a token reads of the units of a space, which are a model's matrices.
 func ReadsOf(c model.Config, s *search.Space) Reads {
-	out, reads := Reads{Blocks: c.Layers, Units: make([]device.Rate, len(s.Units))}, matrixReads(c)
-	for u, unit := range s.Units {
-		out.Units[u] = reads[unit.Name]
+	out, reads, places := Reads{Blocks: c.Layers}, matrixReads(c), map[string]Place{}
+	for _, m := range c.Matrices() {
+		if places[m.Name] = (Place{Block: m.Block, Experts: isExperts(c, m)}); m.Name == c.HeadUnit() {
+			places[m.Name] = Place{Block: c.Layers}
+		}
+	}
+	for _, unit := range s.Units {
+		read, ok := reads[unit.Name]
+		if !ok {
+			places[unit.Name] = Place{Block: -1}
+		}
+		out.Units, out.Places = append(out.Units, read), append(out.Places, places[unit.Name])
 	}
 	return out
 }
 
-// On returns the times of levels on a device. levels lists them by unit. Table.Dense is the part
-// of the time that no level changes.
-func (r Reads) On(d device.Table, levels [][]level.Level) *Table {
-	t := &Table{Dense: d.Fixed(r.Blocks), Levels: make([][]objective.Times, len(levels))}
-	for u, of := range levels {
-		for _, l := range of {
-			kind := device.Dense
-			if k, ok := l.GGML(); ok {
-				kind = k.String()
-			}
-			t.Levels[u] = append(t.Levels[u], d.Time(kind, r.Units[u]))
-		}
-	}
-	return t
-}
-
-// Pace returns the times of generated tokens for a search, with the limit that a speed in tokens a
-// second sets; 0: none. The table must come from [Reads.On].
-func (t *Table) Pace(speed float64) search.Pace {
-	p := search.Pace{Times: make([][]int64, len(t.Levels))}
-	for u, of := range t.Levels {
-		for _, l := range of {
-			p.Times[u] = append(p.Times[u], l.Decode)
-		}
-	}
-	if speed > 0 {
-		p.Limit = max(1, int64(1e9/speed)-t.Dense.Decode)
-	}
-	return p
-}
+func isExperts(c model.Config, m model.Module) bool { return m.Count > 1 && m.Count == c.Experts.Count }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 
 	"github.com/klauspost/cpuid/v2"
 
@@ -44,7 +45,11 @@ func (s *session) deviceTable(ctx context.Context, c model.Config, threads int, 
 		return kept, nil
 	}
 	p := s.newProgress()
-	err = watch.Types(ctx, &t, packed.GGMLTypes(), func(done, total int, kind string) { p.report("speed", "rounds", int64(done), int64(total), kind) })
+	progress := func(done, total int, kind string) { p.report("speed", "steps", int64(done), int64(total), kind) }
+	err = watch.Types(ctx, &t, packed.GGMLTypes(), progress)
+	if t.CardBytes = watch.Card(); err == nil && t.CardBytes > 0 {
+		t.CPU, err = s.processorTable(ctx, c, threads, progress)
+	}
 	if err == nil {
 		p.finish("speed", t.Device)
 	}
@@ -57,8 +62,21 @@ func (s *session) deviceTable(ctx context.Context, c model.Config, threads int, 
 	return t, nil
 }
 
+// processorTable measures the speed of each type on the CPU of a machine with a card.
+func (s *session) processorTable(ctx context.Context, c model.Config, threads int, progress func(done, total int, kind string)) (*device.Table, error) {
+	o := s.llamaOptions()
+	o.Device = "CPU"
+	watch, err := llama.NewStopwatch(ctx, o, threads)
+	if err != nil {
+		return nil, err
+	}
+	defer watch.Close()
+	t := watch.Table(c)
+	return &t, watch.Types(ctx, &t, packed.GGMLTypes(), progress)
+}
+
 // busyNote is said of a table whose measurement was disturbed.
-const busyNote = "the machine was busy while types were timed, so they may be faster than the best of five rounds says"
+const busyNote = "the machine was busy while types were timed, so they may all be faster than the table says"
 
 // benchTypes measures and prints the speed of each type. ref is the model whose shapes count, or empty.
 func (s *session) benchTypes(ctx context.Context, ref string, threads int) (err error) {
@@ -86,11 +104,7 @@ func (s *session) benchTypes(ctx context.Context, ref string, threads int) (err 
 		rows = append(rows, []string{name, fmt.Sprintf("%.2f", bits), rate(times.Decode), rate(times.Prefill)})
 	}
 	for _, kind := range slices.SortedFunc(maps.Keys(t.Types), func(a, b string) int { return cmp.Compare(t.Types[a].Decode, t.Types[b].Decode) }) {
-		bits := 16.0 // f16 is the one type here that is not quantized
-		if k, ok := packed.ParseGGMLType(kind); ok {
-			bits = bitsOfType(k)
-		}
-		add(kind, bits, speed.OfTypes(t, c, func(model.Module) string { return kind }))
+		add(kind, bitsOfName(kind), speed.OfTypes(t, c, func(model.Module) string { return kind }))
 	}
 	if ck != nil && ck.GGUFPath() != "" {
 		measured, _, err := s.timeFile(ctx, ck, threads)
@@ -103,7 +117,22 @@ func (s *session) benchTypes(ctx context.Context, ref string, threads int) (err 
 	}
 	table(s.Stdout, []string{"TYPE", ">BITS/W", ">DECODE", ">PREFILL"}, rows)
 	s.printf("%s with all weights in one type, by %s on %s\n", name, t.Runtime, deviceText(t))
+	if dense := t.Cache[device.Dense]; dense > 0 {
+		var parts []string
+		for _, kind := range slices.SortedFunc(maps.Keys(t.Cache), func(a, b string) int { return cmp.Compare(t.Cache[a], t.Cache[b]) }) {
+			parts = append(parts, fmt.Sprintf("%s %.1f", kind, t.Cache[kind]/dense))
+		}
+		s.printf("time of attention by the type of the cache: %s\n", strings.Join(parts, ", "))
+	}
 	return nil
+}
+
+// bitsOfName returns the bits of a weight in a type of a device's table.
+func bitsOfName(kind string) float64 {
+	if k, ok := packed.ParseGGMLType(kind); ok {
+		return bitsOfType(k)
+	}
+	return 16 // f16 is the one type there that is not quantized
 }
 
 // typesOf returns the function that names the type of a matrix in a GGUF file.
@@ -124,6 +153,9 @@ func (s *session) timeFile(ctx context.Context, ck *model.Checkpoint, threads in
 		return t, false, err
 	}
 	defer watch.Close()
-	r, busy, err := watch.File(ctx, ck)
-	return objective.Times{Decode: int64(r.Decode), Prefill: int64(r.Prefill)}, busy, err
+	r, busy, err := watch.Files(ctx, ck)
+	if err != nil {
+		return t, false, err
+	}
+	return objective.Times{Decode: int64(r[0].Decode), Prefill: int64(r[0].Prefill)}, busy, nil
 }

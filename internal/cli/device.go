@@ -1,33 +1,41 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/klauspost/cpuid/v2"
 
 	"github.com/paretopress/paretopress/internal/device"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/objective"
+	library "github.com/paretopress/paretopress/internal/llama"
 )
 
 // deviceHere is the value of --device that stands for this machine.
 const deviceHere = "here"
 
-// settleDevice puts the times of a job's device into the job: from the file that it names or, if it
-// wants speed and names none, from this machine. The job's model must have been fetched.
+// settleDevice puts the times of a job's device into the job: of the file or the kind of CPU that it
+// names or, if it wants speed and names none, of this machine. The job's model must have been fetched.
 func (s *session) settleDevice(ctx context.Context, job *jobs.Run) error {
-	if !job.Paced() || device.IsLine(job.Device) {
+	if !job.OnDevice() || device.IsLine(job.Device) {
 		return nil
 	}
 	var t device.Table
 	var err error
 	if job.Device != "" && job.Device != deviceHere {
-		if t, err = device.Read(job.Device); err != nil {
+		if t, err = namedDevice(job.Device); err != nil {
 			return usagef("--device: %w", err)
 		}
-	} else if t, err = s.deviceOf(ctx, job.Model); err != nil {
+	} else if t, err = s.thisDevice(ctx, job.Model); err != nil {
 		return orInterrupted(ctx, fmt.Errorf("speed is measured by llama.cpp, or comes from another machine by --device FILE: %w", err))
 	}
-	s.timedHere = job.Device == "" || job.Device == deviceHere
+	s.otherDevice = job.Device != "" && job.Device != deviceHere
 	s.say("device  %s, by %s", deviceText(t), t.Runtime)
 	if t.Busy {
 		s.say("warning %s; paretopress bench --types --model MODEL times them again", busyNote)
@@ -36,16 +44,38 @@ func (s *session) settleDevice(ctx context.Context, job *jobs.Run) error {
 	return nil
 }
 
-// deviceText names a device with its threads.
-func deviceText(t device.Table) string {
-	if t.Threads == 1 {
-		return t.Device + " with 1 thread"
+// namedDevice returns the times in a file, or the estimate for a kind of CPU: avx2 with as many cores
+// as this machine, avx2:8 with eight.
+func namedDevice(name string) (device.Table, error) {
+	kind, cores, counted := strings.Cut(name, ":")
+	if !slices.Contains(device.Kinds(), kind) {
+		t, err := device.Read(name)
+		if errors.Is(err, fs.ErrNotExist) {
+			err = fmt.Errorf("%s is no file, and none of %s", name, strings.Join(append([]string{deviceHere, jobs.DeviceAny, jobs.DeviceNone}, device.Kinds()...), ", "))
+		}
+		return t, err
 	}
-	return fmt.Sprintf("%s with %d threads", t.Device, t.Threads)
+	threads, err := strconv.Atoi(cores)
+	if !counted {
+		threads = llamaThreads()
+	} else if err != nil || threads < 1 {
+		return device.Table{}, fmt.Errorf("%s: want a number of cores, as in %s:8", name, kind)
+	}
+	t, _ := device.OfKind(kind, threads, bitsOfName)
+	return t, nil
 }
 
-// deviceOf returns the speed of each type here for a model, which a dry run may not have downloaded.
-func (s *session) deviceOf(ctx context.Context, ref string) (device.Table, error) {
+// thisDevice returns the speed of each type here for a model, which a dry run may not have downloaded.
+// Without llama.cpp it is the estimate for this kind of CPU, if there is one.
+func (s *session) thisDevice(ctx context.Context, ref string) (device.Table, error) {
+	if _, err := library.Find(s.llamaFolder(), s.Getenv); err != nil && s.llamaFolder() == "" {
+		switch {
+		case cpuid.CPU.Supports(cpuid.AVX512F, cpuid.AVX512VNNI):
+			return namedDevice("avx512")
+		case cpuid.CPU.Supports(cpuid.AVX2):
+			return namedDevice("avx2")
+		}
+	}
 	if s.ahead != nil {
 		return s.deviceTable(ctx, s.ahead.config, llamaThreads(), false)
 	}
@@ -56,19 +86,32 @@ func (s *session) deviceOf(ctx context.Context, ref string) (device.Table, error
 	return s.deviceTable(ctx, ck.Config(), llamaThreads(), false)
 }
 
-// speedText says how fast a file of a run with a device generates tokens: by the times of its types
-// and, if this command has taken them from this machine, as llama.cpp runs the file.
-func (s *session) speedText(ctx context.Context, path string, forecast objective.Times) string {
-	text := rate(forecast.Decode) + " by the forecast"
-	if !s.timedHere {
-		return text
+// asBegun returns a job without the default device if an earlier version has begun it so, in the data
+// folder or in out. The same command then still finds its run.
+func (s *session) asBegun(name string, job jobs.Run, out string) (jobs.Run, error) {
+	if job.Device != jobs.DeviceAny {
+		return job, nil
 	}
-	ck, err := s.openAny(ctx, path)
+	was := job
+	was.Device = ""
+	key, err := was.Key()
 	if err != nil {
-		return text
+		return job, err
 	}
-	if t, busy, err := s.timeFile(ctx, ck, llamaThreads()); err == nil && !busy {
-		return fmt.Sprintf("%s measured (forecast: %s)", rate(t.Decode), rate(forecast.Decode))
+	_, folder, err := s.known(name, key)
+	if old, e := runKey(cmp.Or(out, folder)); cmp.Or(out, folder) != "" && e == nil && string(old) == string(key) {
+		return was, nil
 	}
-	return text
+	return job, err
+}
+
+// deviceText names a device with its threads.
+func deviceText(t device.Table) string {
+	switch t.Threads {
+	case 0:
+		return t.Device
+	case 1:
+		return t.Device + " with 1 thread"
+	}
+	return fmt.Sprintf("%s with %d threads", t.Device, t.Threads)
 }

@@ -1,10 +1,13 @@
 package cli
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/internal/modeltest"
@@ -40,14 +43,18 @@ func TestSpeed(t *testing.T) {
 	if slow >= 150 || fast < 150 || fast > 200 || far <= near {
 		t.Errorf("%.0f tokens/s at KL %v, with --speed 150 %.0f at %v", slow, near, fast, far)
 	}
-	if r := call(t, env, append(job, "--speed", "150", "--out", filepath.Join(dir, "run"), "--resume")...); r.code != exitOK || !strings.Contains(r.out, " t/s by the forecast\n") {
+	if r := call(t, env, append(job, "--speed", "150", "--out", filepath.Join(dir, "run"), "--resume")...); r.code != exitOK ||
+		!strings.Contains(r.out, " t/s by the forecast (the original 41.4") || !strings.Contains(r.out, "cost    without --speed") {
 		t.Errorf("the same job again: exit code %d, %s%s", r.code, r.out, r.err)
 	}
 	for want, args := range map[string][]string{
 		"the fastest mix makes 349.3 tokens a second on this device; it has 4.50 bits a weight, most of them q4_0": append(job, "--speed", "400"),
-		"--speed is for GGUF files":   {"run", "--space", "sparsity", "--speed", "5"},
-		"--speed needs --method":      {"run", "--method", "nsga2", "--speed", "5"},
-		"bench --types --json prints": {"run", "--device", text},
+		"--speed is for GGUF files":    {"run", "--space", "sparsity", "--speed", "5"},
+		"--speed needs --method":       {"run", "--method", "nsga2", "--speed", "5"},
+		"is no file, and none of here": {"run", "--device", "phone"},
+		"any has no speed":             {"run", "--device", "any", "--speed", "5"},
+		"want a number of cores":       {"run", "--device", "avx2:x"},
+		"bench --types --json prints":  {"run", "--device", text},
 	} {
 		if r := call(t, env, args...); r.code != exitUsage || !strings.Contains(r.err, want) {
 			t.Errorf("%v: exit code %d, %s", args, r.code, r.err)
@@ -56,4 +63,43 @@ func TestSpeed(t *testing.T) {
 	if r := call(t, env, "run", "--speed", "5", "--llama", dir); r.code != exitFailed || !strings.Contains(r.err, "--device FILE") {
 		t.Errorf("without llama.cpp: exit code %d, %s", r.code, r.err)
 	}
+}
+
+// TestSpeedOfCache: with --memory a cache that is slow on the device is not taken, and a file that is
+// larger than the card is started with the line that splits it.
+func TestSpeedOfCache(t *testing.T) {
+	t.Parallel()
+	env, text := dataEnv(t), filepath.Join(t.TempDir(), "text")
+	require.NoError(t, os.WriteFile(text, modeltest.Prose(1024), 0o644))
+	run := func(device string, more ...string) result {
+		return call(t, env, append([]string{"run", "--text", text, "--max-windows", "8", "--seq-len", "64", "--types", "q8_0,q4_0", "--quant-method", "rtn", "--quick", "--device", device}, more...)...)
+	}
+	const types = "block=0/0,f16=9/1,q4_0=1/1,q8_0=2/1"
+	memory := []string{"--memory", "4.7MB", "--context", "512", "--speed", "1000"}
+	r := run(types+",cache:f16=1,cache:q8_0=1,cache:q4_0=1", memory...)
+	require.Contains(t, r.out, "-ctk q8_0", r.err)
+	r = run(types+",cache:f16=1,cache:q8_0=9e5,cache:q4_0=9e5", memory...)
+	require.Contains(t, r.out, "when half of the context is full", r.err)
+	require.NotContains(t, r.out, "-ctk")
+	r = run(types+",cache:f16=9e5", memory...)
+	require.Contains(t, r.err, "a shorter --context is faster")
+	r = run(types+",card=1075000000,cpu:block=0/0,cpu:f16=90/1", "--size", "3MB")
+	require.Regexp(t, `llama-server -m \S+ -ngl \d\n`, r.out, r.err)
+}
+
+// TestBeforeDefaultDevice: the command that began a run before ties went to the faster mix finds it.
+func TestBeforeDefaultDevice(t *testing.T) {
+	t.Parallel()
+	env, out := dataEnv(t), t.TempDir()
+	job := func(more ...string) map[string]any {
+		return object(t, env, append([]string{"run", "--size", "2MB", "--dry-run", "--out", out}, more...)...)["job"].(map[string]any)
+	}
+	now := job()
+	require.Equal(t, "any", now["device"])
+	delete(now, "device")
+	old, err := json.Marshal(now)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(out, "job.yaml"), old, 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(out, "id"), []byte("old\n"), 0o644))
+	require.NotContains(t, job(), "device")
 }

@@ -328,13 +328,7 @@ func (s *session) printExample(f front.Front) {
 }
 
 // rate formats the time of a token, in nanoseconds, as tokens a second.
-func rate(ns int64) string {
-	r := 1e9 / float64(ns)
-	if r < 100 {
-		return fmt.Sprintf("%.3g t/s", r)
-	}
-	return fmt.Sprintf("%.0f t/s", r)
-}
+func rate(ns int64) string { return objective.Times{Decode: ns}.Speed() + " t/s" }
 
 // small formats a score with four decimals, or with two digits if it is smaller than that shows.
 func small(v float64) string {
@@ -496,7 +490,7 @@ func (s *session) printResult(ctx context.Context, p plan, b *backend, took time
 		return s.printJSON(r.single(p.job))
 	}
 	if len(front.Files) > 0 && !s.verbose {
-		s.printEnd(ctx, p, front)
+		s.printEnd(p, front)
 		s.printf("report  %s  # or here: paretopress front %s%s\n", results.ReportPath(p.folder), p.id, s.dataFlag())
 		return nil
 	}

@@ -683,7 +683,7 @@ func (s *session) jobWatch(ctx context.Context, b *backend, id string) error {
 		return err
 	}
 	p := plan{jobLocation: jobLocation{id: id, folder: st.Folder}, job: job}
-	if row, err := readJobRow(id, st.Folder); err == nil && row.State == stateQuick && s.quickResult(ctx, p) {
+	if row, err := readJobRow(id, st.Folder); err == nil && row.State == stateQuick && s.quickResult(p) {
 		return nil
 	}
 	return s.finishRun(ctx, p, b, 0)

@@ -59,6 +59,9 @@ func (s *session) planRun(ctx context.Context, flags *pflag.FlagSet, rf runFlags
 	if job.Memory != "" {
 		name += "-" + job.Memory
 	}
+	if job, err = s.asBegun(name, job, rf.out); err != nil {
+		return plan{}, err
+	}
 	if job, err = renew(s, runKind, name, job, rf, jobs.Run.Key, runKey, inputs.Renewed); err != nil {
 		return plan{}, err
 	}

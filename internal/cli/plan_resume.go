@@ -12,7 +12,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/paretopress/paretopress/evalworker/inputs"
-	"github.com/paretopress/paretopress/internal/device"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -68,6 +67,9 @@ func (s *session) findAlike(ctx context.Context, job jobs.Run) (string, error) {
 		}
 		like := old.Named(folder)
 		like.Budget, like.Time, like.Model, like.Teacher = job.Budget, job.Time, job.Model, job.Teacher
+		if like.Device == "" && job.Device == jobs.DeviceAny { // begun before that was the default
+			like.Device = job.Device
+		}
 		if key, err := like.Key(); err != nil || string(key) != string(want) {
 			continue
 		}
@@ -161,10 +163,11 @@ func (s *session) sameJob(ctx context.Context, p *plan, given jobs.Run, keys []s
 	} else if err != nil {
 		return err
 	}
-	if given.Device == deviceHere && p.job.Paced() { // with the times that it began with
+	if given.Device == deviceHere && p.job.OnDevice() { // with the times that it began with
 		given.Device = p.job.Device
-	} else if t, err := device.Read(given.Device); err == nil {
+	} else if t, err := namedDevice(given.Device); err == nil {
 		given.Device = t.Line()
+		s.otherDevice = true
 	}
 	others, err := differences(p.job.Named(p.folder), given, keys)
 	if err != nil || len(others) == 0 {

@@ -144,7 +144,7 @@ func (s *session) run(ctx context.Context, flags *pflag.FlagSet, rf runFlags) er
 			s.say("%s", s.doneBefore(p))
 			return s.finishRun(ctx, p, nil, 0)
 		}
-		if rf.quick && !rf.resume && s.quickResult(ctx, p) {
+		if rf.quick && !rf.resume && s.quickResult(p) {
 			return nil
 		}
 		if f, err := front.Read(p.folder); rf.quick && err == nil && f.Ended == payload.EndedQuick {
@@ -177,7 +177,10 @@ func (s *session) run(ctx context.Context, flags *pflag.FlagSet, rf runFlags) er
 			return p.start(ctx, b, in)
 		},
 		print: func(b *backend, took time.Duration) error {
-			if rf.quick && s.quickResult(ctx, p) {
+			if f, err := front.Read(p.folder); err == nil && (p.job.OnDevice() || !rf.quick && !s.noCheck) {
+				s.timeFiles(ctx, p, f)
+			}
+			if rf.quick && s.quickResult(p) {
 				return nil
 			}
 			return s.finishRun(ctx, p, b, took)
@@ -211,7 +214,7 @@ func begunQuick(folder string) bool {
 
 // quickResult prints the first files of a run that has not searched yet. It reports whether there
 // are any.
-func (s *session) quickResult(ctx context.Context, p plan) bool {
+func (s *session) quickResult(p plan) bool {
 	front, err := front.Read(p.folder)
 	if err != nil || !front.Partial || len(front.Files) == 0 {
 		return false
@@ -227,7 +230,7 @@ func (s *session) quickResult(ctx context.Context, p plan) bool {
 	if s.json {
 		return s.printJSON(r.single(p.job)) == nil
 	}
-	s.printEnd(ctx, p, front)
+	s.printEnd(p, front)
 	if largest(front, p.job) {
 		s.printf("note    every matrix has the largest type of --types: a search would find nothing better\n")
 	} else {

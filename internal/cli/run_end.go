@@ -20,18 +20,14 @@ import (
 
 // printEnd prints what a user needs of a run with files, whose paths are absolute: each file, how close
 // it is to the original, and the commands that start the last one.
-func (s *session) printEnd(ctx context.Context, p plan, f front.Front) {
+func (s *session) printEnd(p plan, f front.Front) {
 	checks, _ := results.ReadChecks(p.folder) // without them, the lines say how to get them
 	for _, file := range f.Files {
 		m, err := f.Lookup(file.ID)
 		if err != nil {
 			continue
 		}
-		speed := ""
-		if m.Decode > 0 {
-			speed = ", " + s.speedText(ctx, file.Path, m.Times)
-		}
-		s.printf("file    %s  %s%s\n", file.Path, megabytes(m.Bytes), speed)
+		s.printf("file    %s  %s\n", file.Path, megabytes(m.Bytes))
 		var says []string
 		if m.HeldOut != nil {
 			says = append(says, fmt.Sprintf("%s (KL %s)", objective.Closeness(m.HeldOut.KL.Value), small(m.HeldOut.KL.Value)))
@@ -49,6 +45,7 @@ func (s *session) printEnd(ctx context.Context, p plan, f front.Front) {
 				s.printf("problem %s\n", line[1])
 			}
 		}
+		s.printSpeed(p.job, f, file, m.Compressed)
 	}
 	for i, command := range startCommands(p.job, f) {
 		s.printf("%-8s%s\n", []string{"start", ""}[min(i, 1)], command)
@@ -70,7 +67,7 @@ func startCommands(job jobs.Run, f front.Front) []string {
 	}
 	name := strings.Trim(notInOllamaName.ReplaceAllString(strings.ToLower(strings.TrimSuffix(filepath.Base(path), ".gguf")), "-"), "._-")
 	return []string{
-		cmp.Or(startLine(f), "llama-server -m "+word),
+		cmp.Or(startLine(f), strings.TrimSpace("llama-server -m "+word+" "+f.Files[len(f.Files)-1].Split)),
 		fmt.Sprintf("echo %s > Modelfile && ollama create %s  # Ollama", jobs.ShellWord(`FROM "`+path+`"`), cmp.Or(name, "model")),
 		fmt.Sprintf("lms import --copy %s  # LM Studio", word),
 	}

@@ -5,6 +5,7 @@
 package device
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,7 +13,6 @@ import (
 	"math"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/paretopress/paretopress/objective"
@@ -34,6 +34,13 @@ type Table struct {
 	Block Rate `json:"block_ns"`
 	// Types has the time of a product in picoseconds a weight and token, by ggml's name of the type.
 	Types map[string]Rate `json:"types_ps"`
+	// Cache has the time of attention by ggml's name of the type of keys and values, in picoseconds for
+	// each number of the cache that a head of a generated token is multiplied with.
+	Cache map[string]float64 `json:"cache_ps,omitempty"`
+	// CardBytes is the memory of a graphics card that has its own. CPU is then the speed of the
+	// processor, which computes what has no room on the card.
+	CardBytes int64  `json:"card_bytes,omitempty"`
+	CPU       *Table `json:"cpu,omitempty"`
 }
 
 // Shape is the shape of a transformer with gated MLPs and a KV head for every four heads.
@@ -72,44 +79,11 @@ func (t Table) Fixed(blocks int) objective.Times {
 	return objective.Times{Decode: int64(math.Round(t.Block.Decode * n)), Prefill: int64(math.Round(t.Block.Prefill * n))}
 }
 
-// blockKey is the name of [Table].Block in a line.
-const blockKey = "block"
-
-// Line returns the times of a table as a word of some 300 characters,
-// "block=41e3/2e3,f16=61/9.3,…". A job holds its device in this form, so it needs no other file and
-// gives the same result anywhere.
-func (t Table) Line() string {
-	entry := func(name string, r Rate) string {
-		return strings.ReplaceAll(fmt.Sprintf("%s=%.4g/%.4g", name, r.Decode, r.Prefill), "e+0", "e")
-	}
-	entries := []string{entry(blockKey, t.Block)}
-	for _, name := range slices.Sorted(maps.Keys(t.Types)) {
-		entries = append(entries, entry(name, t.Types[name]))
-	}
-	return strings.Join(entries, ",")
-}
-
-// IsLine reports whether a text is meant as what [Table.Line] returns, and not as the name of a file.
-func IsLine(text string) bool { return strings.HasPrefix(text, blockKey+"=") }
-
-// ParseLine reads what [Table.Line] returns.
-func ParseLine(line string) (Table, error) {
-	t := Table{Version: Version, Types: map[string]Rate{}}
-	for entry := range strings.SplitSeq(line, ",") {
-		name, times, _ := strings.Cut(entry, "=")
-		first, second, _ := strings.Cut(times, "/")
-		decode, errDecode := strconv.ParseFloat(first, 64)
-		prefill, errPrefill := strconv.ParseFloat(second, 64)
-		switch {
-		case errDecode != nil || errPrefill != nil:
-			return t, fmt.Errorf("%q is not TYPE=DECODE/PREFILL", entry)
-		case name == blockKey:
-			t.Block = Rate{decode, prefill}
-		default:
-			t.Types[name] = Rate{decode, prefill}
-		}
-	}
-	return t, t.check()
+// Attention returns the nanoseconds of a generated token that is multiplied with so many numbers of a
+// cache, half of them keys. A type that the table lacks counts as [Dense]; without that it is free.
+func (t Table) Attention(keys, values string, numbers float64) int64 {
+	each := cmp.Or(t.Cache[keys], t.Cache[Dense]) + cmp.Or(t.Cache[values], t.Cache[Dense])
+	return int64(math.Round(each * numbers / 2e3))
 }
 
 // Read reads a table in JSON from a file.
@@ -143,5 +117,16 @@ func (t Table) check() error {
 	if r := t.Block; !(min(r.Decode, r.Prefill) >= 0 && max(r.Decode, r.Prefill) < 1e10) {
 		return fmt.Errorf("a block takes %v and %v nanoseconds", r.Decode, r.Prefill)
 	}
-	return nil
+	for _, name := range slices.Sorted(maps.Keys(t.Cache)) {
+		if ps := t.Cache[name]; !(ps > 0 && ps < 1e6) || strings.ContainsAny(name, ",=") {
+			return fmt.Errorf("a cache of type %q takes %v picoseconds a number", name, ps)
+		}
+	}
+	switch {
+	case t.CPU == nil && t.CardBytes == 0:
+		return nil
+	case t.CPU == nil || t.CardBytes <= 0 || t.CPU.CPU != nil:
+		return errors.New("a card needs its memory and the times of the processor")
+	}
+	return t.CPU.check()
 }

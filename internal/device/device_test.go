@@ -1,7 +1,9 @@
 package device
 
 import (
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -57,6 +59,39 @@ func TestBadTables(t *testing.T) {
 		}
 		if _, err := Read(name); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", data, err, want)
+		}
+	}
+}
+
+func TestCardAndCache(t *testing.T) {
+	const line = "block=1/1,f16=2/1,cache:f16=100,cache:q4_0=300,card=8000000000,cpu:block=9/9,cpu:f16=60/9"
+	table, err := ParseLine(line)
+	if err != nil || table.Line() != line || table.CPU.Types[Dense].Decode != 60 {
+		t.Fatalf("%q, %v", table.Line(), err)
+	}
+	if got := table.Attention("q8_0", "q4_0", 1e6); got != 200_000 {
+		t.Errorf("%d ns", got)
+	}
+	if _, err := ParseLine("block=1/1,f16=2/1,card=8"); err == nil {
+		t.Error("a card without a processor is taken")
+	}
+}
+
+// TestAny holds the table that jobs name: with another one the same job would give other bytes.
+func TestAny(t *testing.T) {
+	if got := fmt.Sprintf("%x", sha256.Sum256([]byte(Any().Line()))); got[:12] != "1e65948ddd74" {
+		t.Errorf("digest %s", got)
+	}
+}
+
+func TestOfKind(t *testing.T) {
+	bits := func(string) float64 { return 4 }
+	for _, kind := range Kinds() {
+		one, _ := OfKind(kind, 1, bits)
+		two, _ := OfKind(kind, 2, bits)
+		many, _ := OfKind(kind, 1000, bits)
+		if a, b, c := one.Types["iq3_s"].Decode, two.Types["iq3_s"].Decode, many.Types["iq3_s"].Decode; a != 2*b || c != 12.5 {
+			t.Errorf("%s: %v, %v and %v ps", kind, a, b, c)
 		}
 	}
 }

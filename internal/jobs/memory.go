@@ -75,6 +75,9 @@ type Shares struct {
 	CacheBytes   int64 `json:"cache_bytes"`
 	ComputeBytes int64 `json:"compute_bytes"`
 	Priced       int   `json:"priced_tokens"` // length of the text that the types were priced on
+	// CacheReads is how many numbers of the cache the heads of a token are multiplied with when the
+	// context is half full. Only a job with a device has it.
+	CacheReads float64 `json:"cache_reads,omitempty"`
 	// Others are caches that fit into the same memory beside the same weights, each with the
 	// longest context, which ascends with the cost.
 	Others []PricedCache `json:"others"`

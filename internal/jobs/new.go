@@ -27,6 +27,9 @@ func (j *Run) SetNew(fast bool) {
 	if unlimited && j.Method == MethodGuided {
 		j.Budget = j.FirstTokens()
 	}
+	if j.ByTypes() && j.Method == MethodGuided && !j.Paced() {
+		set(&j.Device, DeviceAny)
+	}
 }
 
 // SetNew sets the fields of a new training that its user left open, as [Run.SetNew] does.

@@ -150,7 +150,8 @@ type Run struct {
 	// Speed is the least number of tokens that a GGUF file is to generate in a second on Device.
 	Speed float64 `json:"speed,omitempty" yaml:"speed,omitempty"`
 	// Device is the speed of each type of ggml on the device that will run the file, as
-	// [device.Table.Line] has it. Without Speed, the fastest of equally good mixes is taken.
+	// [device.Table.Line] has it, or [DeviceAny] or [DeviceNone]. Without Speed, the fastest of
+	// equally good mixes is taken.
 	Device string `json:"device,omitempty" yaml:"device,omitempty"`
 	// Method is guided, evopress, nsga2, linas or random.
 	Method string `json:"method" yaml:"method"`

@@ -7,6 +7,14 @@ import (
 	"github.com/paretopress/paretopress/internal/device"
 )
 
+// Values of [Run.Device] beside the times of one.
+const (
+	// DeviceAny breaks ties by [device.Any], which is no real device, so results show no speeds.
+	DeviceAny = "any"
+	// DeviceNone picks by size alone, as an empty Device does in the file of a job.
+	DeviceNone = "none"
+)
+
 // ByTypes reports whether the job chooses nothing but types of ggml, so that a table of their speeds
 // says how fast a candidate is.
 func (j Run) ByTypes() bool { return j.Deployable == DeployableGGUF && j.Space == SpaceQuant }
@@ -18,7 +26,9 @@ func (j Run) validateSpeed() error {
 	if j.Speed == 0 {
 		flag = "--device"
 	}
-	switch wanted := j.Speed != 0 || j.Device != ""; {
+	switch wanted := j.Speed != 0 || j.Device != "" && j.Device != DeviceNone; {
+	case (j.Device == DeviceAny || j.Device == DeviceNone) && (j.Speed != 0 || j.Timed() && j.ByTypes()):
+		return fmt.Errorf("--device: %s has no speed; leave it out for this machine", j.Device)
 	case !(j.Speed >= 0 && j.Speed < 1e9):
 		return fmt.Errorf("--speed: %v, want a number of tokens a second", j.Speed)
 	case wanted && !j.ByTypes():
@@ -38,6 +48,9 @@ func (j Run) validateSpeed() error {
 // DeviceTable returns the times of the job's device. The error is for a job that the command line has
 // not given any.
 func (j Run) DeviceTable() (device.Table, error) {
+	if j.Device == DeviceAny {
+		return device.Any(), nil
+	}
 	if !device.IsLine(j.Device) {
 		return device.Table{}, errors.New("--device: the job has no times of types; run --dry-run prints it with them")
 	}
@@ -45,4 +58,9 @@ func (j Run) DeviceTable() (device.Table, error) {
 }
 
 // Paced reports whether the search picks types by their speed too.
-func (j Run) Paced() bool { return j.ByTypes() && (j.Device != "" || j.Speed > 0 || j.Timed()) }
+func (j Run) Paced() bool {
+	return j.ByTypes() && j.Device != DeviceNone && (j.Device != "" || j.Speed > 0 || j.Timed())
+}
+
+// OnDevice reports whether that speed is a real device's, which results then show.
+func (j Run) OnDevice() bool { return j.Paced() && j.Device != DeviceAny }

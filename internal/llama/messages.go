@@ -20,6 +20,8 @@ const (
 	MethodEnds    = "Llama.Ends"
 	MethodMemory  = "Llama.Memory"
 	MethodCache   = "Llama.Cache"
+	MethodAside   = "Llama.Aside"
+	MethodTime    = "Llama.Time"
 )
 
 // Ready is the line by which a child says that it serves.
@@ -153,6 +155,9 @@ type AnswerArgs struct {
 	Slots, Room int
 	Texts       []Addition
 }
+
+// TimeArgs add so many tokens to the text of a model that was set aside, which has At tokens.
+type TimeArgs struct{ Model, At, Tokens int }
 
 // Addition adds tokens to the text in a slot.
 type Addition struct {

@@ -20,6 +20,7 @@ import (
 type Server struct {
 	mu        sync.Mutex
 	model     *loaded
+	aside     []*loaded // to be timed in turns
 	device    device
 	cpu       device
 	threads   int

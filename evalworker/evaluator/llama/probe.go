@@ -19,11 +19,20 @@ import (
 // probe is a model that one type is timed on: a Llama whose blocks have that type, with next to no
 // vocabulary.
 type probe struct {
-	timing
+	turn
 	shape   device.Shape
 	kind    packed.GGMLType
+	cache   packed.GGMLType            // type of the cache, if the turn has a depth
 	lacking bool                       // llama.cpp does not load it
 	tiles   map[packed.GGMLType][]byte // that its tensors repeat
+}
+
+// String names what is timed.
+func (p *probe) String() string {
+	if p.depth > 0 {
+		return "cache in " + p.cache.String()
+	}
+	return p.kind.String()
 }
 
 // tile returns random weights in a type, which a tensor repeats. Zeros would be faster than real

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
-	"time"
 
 	"github.com/paretopress/paretopress/internal/device"
 	"github.com/paretopress/paretopress/internal/llama"
@@ -15,21 +15,20 @@ import (
 	"github.com/paretopress/paretopress/model"
 )
 
-// A round of a measurement reads a prompt and then generates tokens, each timed by itself.
-const (
-	promptTokens = 32
-	timedTokens  = 12
-	leastRounds  = 3
-	mostRounds   = 5
+// A type is timed on a model of about so many weights. It may fit into a processor's cache, since the
+// other types push it out between its turns. A card needs larger matrices to be kept busy.
+var (
+	cpuProbe  = probeLimit{hidden: 2048, ffn: 5632, weights: 40e6}
+	cardProbe = probeLimit{hidden: 4096, ffn: 14336, weights: 160e6}
 )
 
-// steady is the most by which the tokens of an undisturbed round differ: the upper quartile of their
-// times over the lower one, which is the time that counts.
-const steady = 1.25
+type probeLimit struct {
+	hidden, ffn int
+	weights     float64
+}
 
-// probeWeights limits the model that a type is timed on. It is larger than a processor's cache in
-// every type that is limited by memory, and takes about a second.
-const probeWeights = 160e6
+// probeBytes is what the probes of all types together take for each weight of one.
+const probeBytes = 16
 
 // A Stopwatch times llama.cpp on the device that it would use. It must be closed.
 type Stopwatch struct{ runtime *fileRuntime }
@@ -51,15 +50,27 @@ func (s *Stopwatch) Table(c model.Config) device.Table {
 	for _, m := range c.Matrices() {
 		ffn = max(ffn, m.Cols)
 	}
-	shape := device.Shape{Hidden: min(8192, (c.Hidden+step-1)/step*step), FFN: min(16384, (ffn+step-1)/step*step), Blocks: 1}
-	shape.Blocks = max(1, int(min(probeWeights, float64(c.Parameters()))/shape.Weights()+0.5))
-	r := s.runtime
+	r, limit := s.runtime, cpuProbe
+	if r.device.GPU && float64(r.device.Total) > 2*probeBytes*cardProbe.weights {
+		limit = cardProbe
+	}
+	shape := device.Shape{Hidden: min(limit.hidden, (c.Hidden+step-1)/step*step), FFN: min(limit.ffn, (ffn+step-1)/step*step), Blocks: 1}
+	shape.Blocks = max(1, int(min(limit.weights, float64(c.Parameters()))/shape.Weights()+0.5))
 	return device.Table{Version: device.Version, Device: cmp.Or(r.device.Description, r.device.Name), Runtime: "llama.cpp " + r.child.Library.Version, Threads: r.threads, Shape: shape}
+}
+
+// Card returns the memory of the graphics card that is timed, or 0 unless it is one with its own.
+func (s *Stopwatch) Card() int64 {
+	if d := s.runtime.device; d.GPU && !d.Integrated && runtime.GOOS != "darwin" {
+		return d.Total
+	}
+	return 0
 }
 
 // Types fills in the times of a table from [Stopwatch.Table]. Each type is timed in a model whose
 // matrices all have it, so llama.cpp chooses its kernels and repacks weights as it does for users.
-// Types that it cannot load are left out. progress is called before each round.
+// Types that it cannot load are left out. progress is told of each model that is loaded
+// and of each round. The models stay in memory until the stopwatch is closed.
 func (s *Stopwatch) Types(ctx context.Context, t *device.Table, kinds []packed.GGMLType, progress func(done, total int, kind string)) error {
 	dir, err := os.MkdirTemp("", "paretopress-llama-")
 	if err != nil {
@@ -73,35 +84,29 @@ func (s *Stopwatch) Types(ctx context.Context, t *device.Table, kinds []packed.G
 			probes = append(probes, &probe{shape: t.Shape, kind: kind})
 		}
 	}
-	// The types take turns, since other work slows a machine down for seconds at a time.
-	for round := range mostRounds {
-		for i, p := range probes {
-			if p.lacking || p.done() {
-				continue
-			}
-			progress(min(round, leastRounds-1)*len(probes)+i, leastRounds*len(probes), p.kind.String())
-			err := s.load(ctx, filepath.Join(dir, fmt.Sprint(round, "-", i, ".gguf")), p)
-			if p.lacking = err != nil && i > 2 && s.runtime.child.Alive(); p.lacking {
-				continue
-			}
-			if err == nil {
-				err = s.round(ctx, &p.timing)
-			}
-			if err != nil {
-				return fmt.Errorf("type %v: %w", p.kind, err)
-			}
+	types := probes[1:]
+	caches := s.cacheProbes()
+	all := slices.Concat(probes, caches)
+	var turns []*turn
+	for i, p := range all {
+		progress(i, len(all)+mostRounds, p.String())
+		err := s.load(ctx, filepath.Join(dir, fmt.Sprint(i, ".gguf")), p)
+		if p.lacking = err != nil; !p.lacking {
+			turns = append(turns, &p.turn)
+		} else if i <= 2 || !s.runtime.child.Alive() || ctx.Err() != nil { // the first three are needed
+			return fmt.Errorf("type %v: %w", p, err)
 		}
 	}
-	bare, whole, unsteady := probes[0].best, map[string]device.Rate{}, 0 // nanoseconds of the models
-	for _, p := range probes[1:] {
-		if p.lacking {
-			continue
-		}
-		if whole[p.kind.String()] = p.best; !p.steady {
-			unsteady++
+	if t.Busy, err = s.inTurns(ctx, turns, func(round int) { progress(len(all)+round, len(all)+mostRounds, "all in turns") }); err != nil {
+		return err
+	}
+	bare, whole := probes[0].time, map[string]device.Rate{} // nanoseconds of the models
+	for _, p := range types {
+		if !p.lacking {
+			whole[p.kind.String()] = p.time
 		}
 	}
-	t.Busy = 4*unsteady > len(whole)
+	t.Cache = cacheTimes(caches)
 	eight := whole[packed.Q8_0.String()]
 	t.Block = device.Rate{Decode: blockTime(thin, bare.Decode, t.Shape, eight.Decode), Prefill: blockTime(thin, bare.Prefill, t.Shape, eight.Prefill)}
 	t.Types = map[string]device.Rate{}
@@ -112,6 +117,32 @@ func (s *Stopwatch) Types(ctx context.Context, t *device.Table, kinds []packed.G
 		t.Types[name] = device.Rate{Decode: each(r.Decode, t.Block.Decode), Prefill: each(r.Prefill, t.Block.Prefill)}
 	}
 	return nil
+}
+
+// cacheProbes returns a probe for each type of the cache, in which attention to a long text takes
+// most of the time. The first has no such text, and so takes the rest.
+func (s *Stopwatch) cacheProbes() []*probe {
+	shape, depth := device.Shape{Hidden: 1024, FFN: 256, Blocks: 2}, 1024
+	if s.runtime.device.GPU { // where so little work would only show how long kernels take to start
+		shape.Blocks, depth = 16, 8192
+	}
+	probes := []*probe{{shape: shape, kind: packed.Q4_0}}
+	for _, kind := range []packed.GGMLType{packed.F16, packed.Q8_0, packed.Q5_1, packed.Q5_0, packed.Q4_1, packed.Q4_0, packed.IQ4NL} {
+		probes = append(probes, &probe{shape: shape, kind: packed.Q4_0, turn: turn{depth: depth}, cache: kind})
+	}
+	return probes
+}
+
+// cacheTimes returns [device.Table.Cache] from the probes of [Stopwatch.cacheProbes].
+func cacheTimes(probes []*probe) map[string]float64 {
+	times := map[string]float64{}
+	for _, p := range probes[1:] {
+		if !p.lacking && !probes[0].lacking {
+			attention := max(p.time.Decode-probes[0].time.Decode, p.time.Decode/10)
+			times[p.cache.String()] = 1e3 * attention / float64(2*p.depth*p.shape.Hidden*p.shape.Blocks)
+		}
+	}
+	return times
 }
 
 // blockTime returns what a block takes beside its products, from the times of a thin and a wide model
@@ -128,71 +159,43 @@ func blockTime(thin device.Shape, thinTime float64, wide device.Shape, wideTime 
 	return min(short, max(0, short-few*(long-short)/(many-few)))
 }
 
-// File returns the nanoseconds of a token of a GGUF file at the start of a text, as llama-bench
-// measures them, and whether other work has disturbed every round.
-func (s *Stopwatch) File(ctx context.Context, ck *model.Checkpoint) (r device.Rate, busy bool, err error) {
-	if _, err := s.runtime.Load(ctx, ck); err != nil {
-		return r, false, err
+// Files returns the nanoseconds of a token of GGUF files at the start of a text, as llama-bench
+// measures them, and whether other work has disturbed that. They are all in memory together.
+func (s *Stopwatch) Files(ctx context.Context, files ...*model.Checkpoint) (times []device.Rate, busy bool, err error) {
+	var turns []*turn
+	for i, ck := range files {
+		turns = append(turns, new(turn))
+		if _, err := s.runtime.Load(ctx, ck); err != nil {
+			return nil, false, err
+		}
+		if err := s.enter(ctx, turns[i]); err != nil {
+			return nil, false, err
+		}
 	}
-	var t timing
-	for !t.done() && err == nil {
-		err = s.round(ctx, &t)
+	busy, err = s.inTurns(ctx, turns, func(int) {})
+	for _, t := range turns {
+		times = append(times, t.time)
 	}
-	return t.best, !t.steady, err
+	return times, busy, err
 }
 
-// timing is the result of some rounds. The best counts, since other work only ever adds time.
-type timing struct {
-	best   device.Rate // nanoseconds a token
-	rounds int
-	steady bool // in one of them
-}
-
-func (t timing) done() bool { return t.rounds == mostRounds || t.rounds >= leastRounds && t.steady }
-
-// load loads a probe from a temporary file. The name must be new, since the last file is still mapped.
+// load loads a probe from a temporary file, and enters it for the turns.
 func (s *Stopwatch) load(ctx context.Context, path string, p *probe) error {
 	if err := p.write(path); err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(path) }()
+	defer func() { _ = os.Remove(path) }() // the child has mapped it then
 	r := s.runtime
 	a := llama.LoadArgs{Path: path, Threads: r.threads, AsRun: true}
 	if r.device.GPU {
 		a.Device, a.Blocks = r.device.Name, -1
 	}
-	return r.child.Call(ctx, llama.MethodLoad, a, new([]llama.Weight))
-}
-
-// round times the loaded model once more.
-func (s *Stopwatch) round(ctx context.Context, t *timing) error {
-	step := func(a llama.AnswerArgs) (float64, error) {
-		began := time.Now()
-		err := s.runtime.child.Call(ctx, llama.MethodAnswer, a, new([]int32))
-		return float64(time.Since(began)), err
-	}
-	add := func(at, tokens int) (float64, error) {
-		return step(llama.AnswerArgs{Texts: []llama.Addition{{At: at, Tokens: make([]int32, tokens)}}})
-	}
-	if _, err := step(llama.AnswerArgs{Slots: 1, Room: promptTokens + timedTokens}); err != nil {
+	if err := r.child.Call(ctx, llama.MethodLoad, a, new([]llama.Weight)); err != nil {
 		return err
 	}
-	prompt, err := add(0, promptTokens)
-	if err != nil {
+	cache := llama.CacheArgs{Rounds: p.depth > 0, Keys: int32(p.cache), Values: int32(p.cache)}
+	if err := r.child.Call(ctx, llama.MethodCache, cache, new(llama.None)); err != nil {
 		return err
 	}
-	tokens := make([]float64, timedTokens)
-	for i := range tokens {
-		if tokens[i], err = add(promptTokens+i, 1); err != nil {
-			return err
-		}
-	}
-	slices.Sort(tokens)
-	now := device.Rate{Decode: tokens[timedTokens/4], Prefill: prompt / promptTokens}
-	if t.rounds++; t.rounds == 1 {
-		t.best = now
-	}
-	t.best = device.Rate{Decode: min(t.best.Decode, now.Decode), Prefill: min(t.best.Prefill, now.Prefill)}
-	t.steady = t.steady || tokens[3*timedTokens/4] <= steady*t.best.Decode
-	return nil
+	return s.enter(ctx, &p.turn)
 }

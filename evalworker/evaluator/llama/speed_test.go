@@ -25,7 +25,7 @@ func TestTypes(t *testing.T) {
 	if err := watch.Types(t.Context(), &table, []packed.GGMLType{packed.Q4K}, func(int, int, string) {}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := device.ParseLine(table.Line()); err != nil || len(table.Types) != 3 || table.Types["q4_K"].Decode < 0.1 || table.Types["q4_K"].Decode > 1e5 {
+	if _, err := device.ParseLine(table.Line()); err != nil || len(table.Types) != 3 || len(table.Cache) != 7 || table.Types["q4_K"].Decode < 0.1 || table.Types["q4_K"].Decode > 1e5 {
 		t.Errorf("%s: %v", table.Line(), err)
 	}
 }
@@ -38,5 +38,16 @@ func TestBlockTime(t *testing.T) {
 	}
 	if got := blockTime(thin, time(thin), thin, time(thin)); got != 0 {
 		t.Errorf("%v ns from equal shapes", got)
+	}
+}
+
+// TestUndisturbed: other work that slows some rounds down, or a single token, changes no time.
+func TestUndisturbed(t *testing.T) {
+	rounds := [][]float64{{2, 6}, {1, 3}, {1, 30}, {1, 3}, {3, 9}, {1, 3}, {2, 6}, {1, 3}}
+	if times, busy := undisturbed(rounds); times[0] != 1 || times[1] != 3 || !busy {
+		t.Errorf("%v, busy %v", times, busy)
+	}
+	if _, busy := undisturbed([][]float64{{1, 3}, {1.1, 3}, {1, 3.1}, {1, 3}}); busy {
+		t.Error("even rounds count as busy")
 	}
 }
