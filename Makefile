@@ -71,8 +71,9 @@ race-short: ## the race detector on what shares memory and needs neither Tempora
 bugs: ## whether the tests still catch the bugs of .ci/bugs, each put back in turn (BUGS names some of the patches)
 	GO=$(GO) .ci/mutate $(BUGS)
 
-faults: ## 200 faults on a run on several machines: kills, cuts, a bucket that fails (20 minutes)
-	PARETOPRESS_FAULTS=200 $(GO) test ./cmd/paretopress -run 'TestFaults|TestHosts' -timeout 90m -v
+FAULTS ?= 200
+faults: ## 200 faults on runs on several machines: kills, cuts, a bucket that fails, full disks, lost folders (20 minutes)
+	PARETOPRESS_FAULTS=$(FAULTS) $(GO) test ./cmd/paretopress -run 'TestFaults|TestHosts' -timeout 90m -v
 
 # Left out are what takes minutes under emulation and the test that executes its own binary.
 arm64: ## the tests of what computes, on arm64 under qemu (apt-get install qemu-user; QEMU= on an arm64 machine)
@@ -120,6 +121,9 @@ histories: ## record the workflow histories that the replay tests read
 
 cluster: ## a job on a Temporal server with PostgreSQL, its worker in another data folder (apt-get install postgresql; minutes)
 	$(GO) test ./internal/devserver -count=1 -run TestCluster -cluster -v
+
+cluster-faults: ## the 200 faults on that server; PARETOPRESS_FAULTS_SERVER=HOST:PORT make faults takes any other
+	PARETOPRESS_FAULTS=$(FAULTS) $(GO) test ./internal/devserver -count=1 -run TestClusterFaults -cluster -timeout 95m -v
 
 GENERATIONS ?= 10000
 scale: ## what orchestration costs: 64 slots, batches of a second, a search of GENERATIONS (ten minutes on two cores that do nothing else)
@@ -215,4 +219,4 @@ ci-long: vet ## what CI has no time for: vet for each system, all fuzz tests, th
 	$(MAKE) fuzz FUZZTIME=3000x
 	$(MAKE) race-short RACE_WITHOUT=go.temporal.io/server
 
-.PHONY: help build static binaries wheels release check-wheel check-install test race race-short arm64 lint lint-new fmt vet workflowcheck generate generated histories cluster scale fuzz bench peers llama vulkan compressors conformance golden check-gguf check-bitsandbytes check-report examples speed speed-matmul speed-search large ci ci-long bugs faults fuzz-short vet-systems
+.PHONY: help build static binaries wheels release check-wheel check-install test race race-short arm64 lint lint-new fmt vet workflowcheck generate generated histories cluster cluster-faults scale fuzz bench peers llama vulkan compressors conformance golden check-gguf check-bitsandbytes check-report examples speed speed-matmul speed-search large ci ci-long bugs faults fuzz-short vet-systems

@@ -29,6 +29,7 @@ type Activities struct {
 	stop    func()
 	stopped context.Context
 	running sync.WaitGroup
+	service *service // nil unless the worker stays and has a store
 }
 
 // errHeartbeatFailed replaces the error of an activity whose heartbeat failed. Temporal's client
@@ -61,7 +62,7 @@ func (a *Activities) Register(r worker.ActivityRegistry) {
 		workflows.ActivityPrepareFinetune: a.PrepareFinetune, workflows.ActivityTrain: a.Train, workflows.ActivityFinishFinetune: a.FinishFinetune,
 		workflows.ActivityShareTraining: a.ShareTraining, workflows.ActivityCollectTraining: a.CollectTraining,
 		workflows.ActivityHeal: a.Heal, workflows.ActivityScoreHealed: a.ScoreHealed, workflows.ActivityShareHealed: a.ShareHealed, workflows.ActivityMeasureHealed: a.MeasureHealed,
-		workflows.ActivityPrepareSubnets: a.PrepareSubnets, workflows.ActivityMakeModel: a.MakeModel,
+		workflows.ActivityIntake: a.Intake, workflows.ActivityPrepareSubnets: a.PrepareSubnets, workflows.ActivityMakeModel: a.MakeModel,
 	} {
 		r.RegisterActivityWithOptions(f, activity.RegisterOptions{Name: name})
 	}
@@ -265,7 +266,7 @@ func withHeartbeat[I, O any](ctx context.Context, a *Activities, in I, do func(c
 			}
 		}
 	})
-	out, err := do(work, in, func(p payload.Progress) {
+	out, err := inFolder(work, a, in, do, func(p payload.Progress) {
 		<-latest
 		latest <- p
 	})
@@ -276,9 +277,10 @@ func withHeartbeat[I, O any](ctx context.Context, a *Activities, in I, do func(c
 	case heartbeatFailed(context.Cause(ctx)):
 		err = workflows.Stopped(fmt.Errorf("%w: %w", errHeartbeatFailed, context.Cause(ctx)))
 	}
+	err = a.service.judge(work, err)
 	cancel()
 	heartbeats.Wait()
-	return out, classify(err)
+	return out, err
 }
 
 // heartbeatFailed reports whether an activity's context was cancelled because a heartbeat failed,

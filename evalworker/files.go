@@ -89,6 +89,14 @@ func (w *Workbench) WriteFiles(ctx context.Context, in payload.WriteFilesInput, 
 	return out, nil
 }
 
+// Wrote reports whether a run has written a model of its front as one of its files. The front names a
+// better model before the file has it.
+func Wrote(folder string, f front.File, m front.Model) bool {
+	var written map[string]writtenFile
+	err := durable.ReadJSON(filepath.Join(folder, jobdir.Files), &written)
+	return err == nil && written[f.Path].Levels == m.Levels && written[f.Path].Delta == m.DeltaDigest
+}
+
 // WroteBefore reports whether the model at path, a file or a folder, has a card that says that a
 // run of the same job wrote it. Such a run was removed, without its models, and may take their
 // place when it is done again.

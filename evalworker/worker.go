@@ -1,14 +1,15 @@
 package evalworker
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/worker"
 
 	"github.com/paretopress/paretopress/evalworker/remote"
-	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/workflows"
 )
 
@@ -20,16 +21,29 @@ const homeSteps = 8
 type Worker struct {
 	bench      *Workbench
 	activities *Activities
-	workflows  worker.Worker
-	queues     []worker.Worker // of activities
-	name       string          // under which it is announced in a store; empty: it is not
-	ended      chan struct{}
+	client     client.Client
+	store      string   // id of the store, if there is one
+	keys       []string // ids of the keys whose jobs it takes, beside those without one
+	queues     []queue
+	polling    []worker.Worker
+	announces  bool
+	leave      func() // withdraws its announcement; nil: there is none
+	running    context.Context
+	end        context.CancelFunc
+}
+
+// queue is a queue of activities that a worker polls.
+type queue struct {
+	client client.Client
+	name   string
+	slots  int
+	shared bool // other machines poll it too, so this one can step aside
 }
 
 // New returns a worker that has not been started.
 func New(c client.Client, o Options) (*Worker, error) {
 	w := newWorker(c, o)
-	w.poll(c, workflows.EvalQueue, w.bench.host.Options.Slots)
+	w.AlsoLocal(c)
 	return w, nil
 }
 
@@ -39,12 +53,12 @@ func New(c client.Client, o Options) (*Worker, error) {
 func NewRemote(c client.Client, o Options, r *remote.Config, home string, compute bool) (*Worker, error) {
 	w := newWorker(c, o)
 	w.bench.Connect(r)
+	w.store, w.announces = r.Store.ID(), compute
 	if home != "" {
-		w.poll(c, workflows.HomeQueue(home), homeSteps)
+		w.queues = append(w.queues, queue{c, workflows.HomeQueue(home), homeSteps, false})
 	}
 	if compute {
-		w.poll(c, workflows.PoolQueue(r.Store.ID()), w.bench.host.Options.Slots)
-		w.name = durable.Digest([]byte(fmt.Sprint(time.Now().UnixNano(), home)))[:16]
+		w.queues = append(w.queues, queue{c, workflows.PoolQueue(w.store), w.bench.host.Options.Slots, true})
 	}
 	return w, nil
 }
@@ -52,71 +66,116 @@ func NewRemote(c client.Client, o Options, r *remote.Config, home string, comput
 // AlsoLocal lets a worker from [NewRemote] also work on runs without a store, whose folders must be
 // under the same paths here. It must be called before Start.
 func (w *Worker) AlsoLocal(c client.Client) {
-	w.poll(c, workflows.EvalQueue, w.bench.host.Options.Slots)
+	w.queues = append(w.queues, queue{c, workflows.EvalQueue, w.bench.host.Options.Slots, false})
 }
+
+// AlsoKeys lets the worker take the jobs that are encrypted with the keys that have these ids, which its
+// client must know. It must be called before Start.
+func (w *Worker) AlsoKeys(ids ...string) { w.keys = append(w.keys, ids...) }
+
+// Stay tells a worker from [NewRemote] that it works for others: while its machine is sick, it leaves
+// their tasks to healthy ones. It must be called before Start.
+func (w *Worker) Stay(s Service) {
+	w.activities.service = newService(s, w.bench.link.Examine)
+	if s.Intake != nil {
+		w.queues = append(w.queues, queue{w.client, workflows.HostQueue(w.store), homeSteps, true}, queue{w.client, workflows.IntakeQueue, 2, true})
+	}
+}
+
+// Sick returns why a worker that stays takes no tasks at present, or nil.
+func (w *Worker) Sick() error { return w.activities.service.trouble() }
 
 func newWorker(c client.Client, o Options) *Worker {
 	bench := NewWorkbench(o)
-	return &Worker{bench: bench, activities: NewActivities(bench), workflows: workflows.NewWorker(c), ended: make(chan struct{})}
-}
-
-// poll adds a queue.
-func (w *Worker) poll(c client.Client, queue string, slots int) {
-	q := workflows.NewActivityWorker(c, queue, slots)
-	w.activities.Register(q)
-	w.queues = append(w.queues, q)
+	w := &Worker{bench: bench, activities: NewActivities(bench), client: c}
+	w.running, w.end = context.WithCancel(context.Background())
+	return w
 }
 
 // Start starts to poll the server for tasks.
 func (w *Worker) Start() error {
-	if w.name != "" {
-		if err := w.bench.link.Announce(w.name); err != nil {
+	service := w.activities.service
+	if service != nil {
+		service.look(w.running)
+		go service.watch(w.running)
+	}
+	if w.announces {
+		if err := w.announce(); err != nil {
+			w.end()
 			return fmt.Errorf("evalworker: start: %w", err)
 		}
-		go w.keepAnnouncing()
 	}
-	if err := w.workflows.Start(); err != nil {
-		return fmt.Errorf("evalworker: start: %w", err)
+	var all []worker.Worker
+	for _, key := range append([]string{""}, w.keys...) {
+		all = append(all, workflows.NewKeyedWorker(w.client, key))
 	}
-	for i, q := range w.queues {
-		if err := q.Start(); err != nil {
-			for _, started := range w.queues[:i] {
-				started.Stop()
+	for _, key := range append([]string{""}, w.keys...) {
+		for _, q := range w.queues {
+			var gate func(context.Context) error
+			if q.shared && service != nil {
+				gate = service.gate
 			}
-			w.workflows.Stop()
+			activities := workflows.NewGatedWorker(q.client, workflows.Keyed(q.name, key), q.slots, gate)
+			w.activities.Register(activities)
+			all = append(all, activities)
+		}
+	}
+	for _, one := range all {
+		if err := one.Start(); err != nil {
+			w.stopPolling()
 			return fmt.Errorf("evalworker: start: %w", err)
 		}
+		w.polling = append(w.polling, one)
 	}
 	return nil
 }
 
-// keepAnnouncing announces the worker until it stops. An announcement that fails is made up for by
-// the next.
-func (w *Worker) keepAnnouncing() {
-	tick := time.NewTicker(remote.AnnounceEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-w.ended:
-			return
-		case <-tick.C:
-			_ = w.bench.link.Announce(w.name)
+// announce announces the worker in its store until it stops, unless it is sick. An announcement that
+// fails later is made up for by the next.
+func (w *Worker) announce() error {
+	link := w.bench.link
+	name, leave := link.Seat()
+	once := func() error {
+		if w.Sick() != nil {
+			return nil
 		}
+		return link.Announce(name)
 	}
+	if err := once(); err != nil {
+		leave()
+		return err
+	}
+	w.leave = func() { link.Withdraw(name); leave() }
+	go func() {
+		for tick := time.Tick(remote.AnnounceEvery); ; {
+			select {
+			case <-w.running.Done():
+				return
+			case <-tick:
+				_ = once()
+			}
+		}
+	}()
+	return nil
+}
+
+// stopPolling ends all that Start has begun, the workflows last.
+func (w *Worker) stopPolling() {
+	w.end()
+	if w.leave != nil {
+		w.leave()
+	}
+	w.activities.Stop()
+	for _, one := range slices.Backward(w.polling) {
+		one.Stop()
+	}
+	w.leave, w.polling = nil, nil
 }
 
 // Stop stops polling, interrupts running activities, each of which loses at most the candidates
 // that it is scoring, and frees models and banks. Another worker can then continue.
 func (w *Worker) Stop() error {
-	close(w.ended)
-	if w.name != "" {
-		w.bench.link.Withdraw(w.name)
-	}
-	w.activities.Stop()
-	for _, q := range w.queues {
-		q.Stop()
-	}
-	w.workflows.Stop()
+	w.stopPolling()
 	w.activities.Wait()
 	return w.bench.Close()
 }

@@ -1,16 +1,13 @@
 package workflows
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"strings"
 	"time"
 
 	enumspb "go.temporal.io/api/enums/v1"
-	"go.temporal.io/api/operatorservice/v1"
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/api/taskqueue/v1"
 	workflowpb "go.temporal.io/api/workflow/v1"
@@ -36,10 +33,9 @@ func StartAnew(ctx context.Context, c client.Client, in payload.RunInput) (clien
 }
 
 func startRun(ctx context.Context, c client.Client, in payload.RunInput, anew bool) (client.WorkflowRun, error) {
-	o := startOptions(in.ID, in.Model, in.Attributes)
+	o := startOptions(in.ID, in.Model, in.Attributes, in.Tuning)
 	o.StaticSummary = fmt.Sprintf("%s %s %s", in.Model, in.Space, in.Target)
-	o.Memo = map[string]any{"folder": in.Folder, "model": in.Model, "space": in.Space, "target": in.Target,
-		"method": in.Method, "seed": in.Seed, "budget": in.Budget}
+	o.Memo = memoOf(in)
 	run, err := begin(ctx, c, o, WorkflowCompress, in, anew)
 	if err != nil {
 		return nil, fmt.Errorf("workflows: start run %s: %w", in.ID, err)
@@ -47,10 +43,16 @@ func startRun(ctx context.Context, c client.Client, in payload.RunInput, anew bo
 	return run, nil
 }
 
+// memoOf returns what lists of jobs know of a run; see [Job].
+func memoOf(in payload.RunInput) map[string]any {
+	return map[string]any{"folder": in.Folder, "model": in.Model, "space": in.Space, "target": in.Target, "method": in.Method, "seed": in.Seed,
+		"budget": in.Budget, "store": in.Store, "quick": in.Quick, "team": in.Tuning.Team, "weight": in.Tuning.Weight}
+}
+
 // StartFinetune starts the training, or attaches to it if a workflow of its id is running. A
 // training that has ended may be started again; it resumes from its folder.
 func StartFinetune(ctx context.Context, c client.Client, in payload.FinetuneInput) (client.WorkflowRun, error) {
-	o := startOptions(in.ID, in.Model, in.Attributes)
+	o := startOptions(in.ID, in.Model, in.Attributes, in.Tuning)
 	o.StaticSummary = fmt.Sprintf("%s %s", in.Model, in.Method)
 	o.Memo = map[string]any{"folder": in.Folder, "model": in.Model, "method": in.Method, "objective": in.Objective, "steps": in.Steps}
 	run, err := begin(ctx, c, o, WorkflowFinetune, in, false)
@@ -64,7 +66,7 @@ func StartFinetune(ctx context.Context, c client.Client, in payload.FinetuneInpu
 // running. One that has ended may be started again; it goes on with the first step that is not
 // done.
 func StartSubnets(ctx context.Context, c client.Client, in payload.SubnetsInput) (client.WorkflowRun, error) {
-	o := startOptions(in.ID, in.Model, in.Attributes)
+	o := startOptions(in.ID, in.Model, in.Attributes, in.Tuning)
 	o.StaticSummary = in.Model + " subnetworks"
 	o.Memo = map[string]any{"folder": in.Folder, "model": in.Model, "seed": in.Seed}
 	run, err := begin(ctx, c, o, WorkflowSubnets, in, false)
@@ -76,17 +78,26 @@ func StartSubnets(ctx context.Context, c client.Client, in payload.SubnetsInput)
 
 // startOptions returns the options of a job. Starting a job again attaches to it or, if it has
 // ended, resumes it.
-func startOptions(id, model string, attributes bool) client.StartWorkflowOptions {
+func startOptions(id, model string, attributes bool, t payload.Tuning) client.StartWorkflowOptions {
 	o := client.StartWorkflowOptions{
 		ID:                       id,
-		TaskQueue:                WorkflowQueue,
+		TaskQueue:                Keyed(WorkflowQueue, t.Key),
 		WorkflowIDConflictPolicy: enumspb.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING,
 		WorkflowIDReusePolicy:    enumspb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE,
 	}
 	if attributes {
-		o.TypedSearchAttributes = temporal.NewSearchAttributes(AttributeModel.ValueSet(model), AttributePhase.ValueSet(payload.PhasePrepare))
+		o.TypedSearchAttributes = temporal.NewSearchAttributes(firstAttributes(model, t.Team)...)
 	}
 	return o
+}
+
+// firstAttributes returns the search attributes that a job begins with.
+func firstAttributes(model, team string) []temporal.SearchAttributeUpdate {
+	all := []temporal.SearchAttributeUpdate{AttributeModel.ValueSet(model), AttributePhase.ValueSet(payload.PhasePrepare)}
+	if team != "" {
+		all = append(all, AttributeTeam.ValueSet(team))
+	}
+	return all
 }
 
 // begin starts the workflow of a job or attaches to the one at work. With anew, and if that one is
@@ -202,7 +213,7 @@ func GetStatus(ctx context.Context, c client.Client, id string) (payload.Status,
 		// Before a search starts and after it ends the query fails; the run's own status stands
 		// then.
 		if q, err := query(ctx, c, SearchID(id)); err == nil {
-			s.Search, s.BatchDone, s.Batches = q.Search, q.BatchDone, q.Batches
+			s.Search, s.BatchDone, s.Batches, s.Aside = q.Search, q.BatchDone, q.Batches, q.Aside
 			at = SearchID(id)
 		}
 	case payload.PhaseHeal:
@@ -315,113 +326,6 @@ func Cancel(ctx context.Context, c client.Client, id string) error {
 		return fmt.Errorf("workflows: cancel run %s: %w", id, err)
 	}
 	return nil
-}
-
-// Attributes returns the search attributes of this package with their types, for a server that
-// registers them when it makes its namespace.
-func Attributes() map[string]enumspb.IndexedValueType {
-	return map[string]enumspb.IndexedValueType{
-		AttributeModel.GetName():      AttributeModel.GetValueType(),
-		AttributePhase.GetName():      AttributePhase.GetValueType(),
-		AttributeGeneration.GetName(): AttributeGeneration.GetValueType(),
-		AttributeBest.GetName():       AttributeBest.GetValueType(),
-	}
-}
-
-// RegisterAttributes adds the search attributes of this package to a namespace that lacks them, and
-// waits until the server takes them. Where it fails (the caller may not be allowed to), runs must
-// be started with RunInput.Attributes false.
-func RegisterAttributes(ctx context.Context, c client.Client, namespace string) error {
-	op := c.OperatorService()
-	have, err := op.ListSearchAttributes(ctx, &operatorservice.ListSearchAttributesRequest{Namespace: namespace})
-	if err != nil {
-		return fmt.Errorf("workflows: search attributes of namespace %s: %w", namespace, err)
-	}
-	missing := Attributes()
-	maps.DeleteFunc(missing, func(name string, _ enumspb.IndexedValueType) bool {
-		_, ok := have.GetCustomAttributes()[name]
-		return ok
-	})
-	if len(missing) == 0 {
-		return nil
-	}
-	_, err = op.AddSearchAttributes(ctx, &operatorservice.AddSearchAttributesRequest{Namespace: namespace, SearchAttributes: missing})
-	var exists *serviceerror.AlreadyExists
-	if err == nil || errors.As(err, &exists) {
-		err = awaitAttributes(ctx, c, namespace)
-	}
-	if err != nil {
-		return fmt.Errorf("workflows: search attributes of namespace %s: %w", namespace, err)
-	}
-	return nil
-}
-
-// Times of [awaitAttributes].
-const (
-	// attributesRefresh is how often each service of a Temporal server reads the namespaces anew,
-	// unless it is configured otherwise (system.namespaceCacheRefreshInterval).
-	attributesRefresh = 2 * time.Second
-	attributesTimeout = 5 * attributesRefresh
-)
-
-// awaitAttributes waits until the search attributes of this package, which have just been added to
-// a namespace, can be set. Until then the server refuses workflows that have them.
-func awaitAttributes(ctx context.Context, c client.Client, namespace string) error {
-	ctx, cancel := context.WithTimeout(ctx, attributesTimeout)
-	defer cancel()
-	query := fmt.Sprintf("%s = 'none' AND %s = 'none' AND %s = 0 AND %s = 0", AttributeModel.GetName(), AttributePhase.GetName(), AttributeGeneration.GetName(), AttributeBest.GetName())
-	for {
-		_, err := c.CountWorkflow(ctx, &workflowservice.CountWorkflowExecutionsRequest{Namespace: namespace, Query: query})
-		pause := attributesRefresh / 10
-		if err == nil {
-			pause = attributesRefresh // the services that have not answered read the namespaces meanwhile
-		}
-		select {
-		case <-ctx.Done():
-			return cmp.Or(err, ctx.Err())
-		case <-time.After(pause):
-		}
-		if err == nil {
-			return nil
-		}
-	}
-}
-
-// Running returns the ids of the jobs that run in a namespace, and of their parts.
-func Running(ctx context.Context, c client.Client, namespace string) ([]string, error) {
-	list, err := running(ctx, c, namespace)
-	var ids []string
-	for _, e := range list {
-		ids = append(ids, e.GetExecution().GetWorkflowId())
-	}
-	return ids, err
-}
-
-func running(ctx context.Context, c client.Client, namespace string) ([]*workflowpb.WorkflowExecutionInfo, error) {
-	list, err := c.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{Namespace: namespace, PageSize: 100,
-		Query: fmt.Sprintf("ExecutionStatus = 'Running' AND WorkflowType IN ('%s', '%s', '%s')", WorkflowCompress, WorkflowFinetune, WorkflowSubnets)})
-	if err != nil {
-		return nil, fmt.Errorf("workflows: running jobs of namespace %s: %w", namespace, err)
-	}
-	return list.GetExecutions(), nil
-}
-
-// Job is a job that runs on a server.
-type Job struct {
-	ID       string
-	Workflow string // its type, such as [WorkflowCompress]
-	Started  time.Time
-}
-
-// Jobs returns the jobs that run in a namespace, without their parts.
-func Jobs(ctx context.Context, c client.Client, namespace string) (all []Job, err error) {
-	list, err := running(ctx, c, namespace)
-	for _, e := range list {
-		if e.GetParentExecution().GetWorkflowId() == "" {
-			all = append(all, Job{e.GetExecution().GetWorkflowId(), e.GetType().GetName(), e.GetStartTime().AsTime()})
-		}
-	}
-	return all, err
 }
 
 // Workers reports whether a worker polls the evaluation queue, so that a client can report that a

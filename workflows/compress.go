@@ -12,17 +12,18 @@ import (
 // Compress carries out a whole run: it prepares the folder, builds the bank, searches, scores the
 // finalists on held-out text, heals points of the front if the job asks for it, and reports. It
 // resumes from what the folder holds. If it is cancelled or fails, it still derives the front from
-// the scores so far.
+// the scores so far. Its input may be a [payload.Submission] too.
 func Compress(ctx workflow.Context, in payload.RunInput) (payload.RunResult, error) {
-	p := &pipeline{in: in, control: payload.Control{Budget: in.Budget}}
-	p.status = payload.Status{Folder: in.Folder, Phase: payload.PhasePrepare, Model: in.Model, Space: in.Space, Time: in.Time, Heals: in.Heal != ""}
-	p.batches = batches{ // of the finalists, which are scored even after a stop of the search
-		folder: in.Folder, tuning: in.Tuning,
-		paused:  func() bool { return p.control.Paused },
-		stopped: func() bool { return p.enough },
-	}
+	p := new(pipeline)
+	p.take(in)
+	ctx = withAside(ctx, &p.status.Aside)
 	if err := p.handle(ctx); err != nil {
 		return payload.RunResult{}, err
+	}
+	if in.Job != "" {
+		if err := p.intake(ctx); err != nil {
+			return payload.RunResult{}, err
+		}
 	}
 	res, err := p.run(ctx)
 	if err != nil {
@@ -43,6 +44,33 @@ type pipeline struct {
 	child   workflow.ChildWorkflowFuture // the running search or training; nil: none
 	sent    int                          // Control.Seq last sent to child
 	enough  bool                         // stopped while the finalists are scored
+}
+
+// take sets the input of a run that has not done anything yet.
+func (p *pipeline) take(in payload.RunInput) {
+	p.in, p.control.Budget = in, p.control.Budget+in.Budget // which may have been extended during the intake
+	p.status = payload.Status{Folder: in.Folder, Phase: payload.PhasePrepare, Model: in.Model, Space: in.Space, Time: in.Time, Heals: in.Heal != ""}
+	p.batches = batches{ // of the finalists, which are scored even after a stop of the search
+		folder: in.Folder, tuning: in.Tuning,
+		paused:  func() bool { return p.control.Paused },
+		stopped: func() bool { return p.enough },
+	}
+}
+
+// intake has a worker make the folder of a submitted job, and publishes what [Start] would have.
+func (p *pipeline) intake(ctx workflow.Context) error {
+	info := workflow.GetInfo(ctx)
+	p.in.Tuning.Key = KeyOf(info.TaskQueueName)
+	ask := payload.IntakeInput{Run: p.in, ID: info.WorkflowExecution.ID, Start: info.FirstRunID}
+	in, err := do[payload.RunInput](turn(ctx, turnPrepare), p.in.Tuning, ActivityIntake, "a folder for the job", ask)
+	if err != nil {
+		return err
+	}
+	p.take(in)
+	if err := workflow.UpsertMemo(ctx, memoOf(in)); err != nil || !in.Attributes {
+		return err
+	}
+	return workflow.UpsertTypedSearchAttributes(ctx, firstAttributes(in.Model, in.Tuning.Team)...)
 }
 
 // run goes through the phases.

@@ -1,6 +1,8 @@
 package workflows
 
 import (
+	"strings"
+
 	"go.temporal.io/sdk/temporal"
 )
 
@@ -8,6 +10,7 @@ import (
 const (
 	WorkflowQueue = "pp-workflow" // workflow tasks only
 	EvalQueue     = "pp-eval-cpu" // activities, evaluated on CPUs
+	IntakeQueue   = "pp-intake"   // ActivityIntake, for all workers that stay and have a store
 )
 
 // HomeQueue returns the queue for the steps of runs whose folders are on a machine that others
@@ -15,6 +18,34 @@ const (
 func HomeQueue(home string) string { return homePrefix + home }
 
 const homePrefix = "pp-home/"
+
+// HostQueue returns the queue for those steps of runs whose folders are in a store. All its workers that
+// stay poll it.
+func HostQueue(store string) string { return hostPrefix + store }
+
+const hostPrefix = "pp-host/"
+
+// NeedsFolder reports whether a queue is a [HomeQueue] or a [HostQueue].
+func NeedsFolder(queue string) bool {
+	return strings.HasPrefix(queue, homePrefix) || strings.HasPrefix(queue, hostPrefix)
+}
+
+// Keyed returns the queue that takes the place of another for jobs that are encrypted with the key
+// that has an id. Without one it is the same queue.
+func Keyed(queue, key string) string {
+	if key == "" {
+		return queue
+	}
+	return queue + keyInfix + key
+}
+
+const keyInfix = "/key-"
+
+// KeyOf returns the id of the key that a queue is for, or an empty string.
+func KeyOf(queue string) string {
+	_, key, _ := strings.Cut(queue, keyInfix)
+	return key
+}
 
 // PoolQueue returns the queue for what all workers of a store can do.
 func PoolQueue(store string) string { return "pp-pool/" + store }
@@ -28,6 +59,7 @@ const (
 	WorkflowFinetune  = "Finetune"
 	WorkflowSubnets   = "Subnets"
 
+	ActivityIntake       = "Intake"
 	ActivityPrepare      = "Prepare"
 	ActivityBuildLevels  = "BuildLevels"
 	ActivityMeasureCosts = "MeasureCosts"
@@ -124,12 +156,19 @@ func Stopped(err error) error {
 	return temporal.NewApplicationErrorWithCause(err.Error(), ErrStopped, err)
 }
 
+// SteppedAside returns err as the error of an activity whose machine is sick, as with a full disk. The
+// activity is sent again with all its attempts.
+func SteppedAside(err error) error {
+	return temporal.NewNonRetryableApplicationError(err.Error(), ErrStopped, err)
+}
+
 // Search attributes by which runs can be listed and found.
 var (
 	AttributeModel      = temporal.NewSearchAttributeKeyKeyword("PPModel")
 	AttributePhase      = temporal.NewSearchAttributeKeyKeyword("PPPhase")
 	AttributeGeneration = temporal.NewSearchAttributeKeyInt64("PPGeneration")
 	AttributeBest       = temporal.NewSearchAttributeKeyFloat64("PPBest")
+	AttributeTeam       = temporal.NewSearchAttributeKeyKeyword("PPTeam")
 )
 
 // SearchID returns the id of the search workflow of a run.

@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -17,12 +18,12 @@ import (
 func activity(ctx workflow.Context, t payload.Tuning, name, summary string, attempts int) workflow.Context {
 	t = t.WithDefaults()
 	return workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
-		TaskQueue:           queue(t.Queues, name),
+		TaskQueue:           Keyed(queue(t.Queues, name), t.Key),
 		StartToCloseTimeout: t.Timeout,
 		HeartbeatTimeout:    t.Heartbeat,
 		WaitForCancellation: true,
 		Summary:             summary,
-		Priority:            turnOf(ctx),
+		Priority:            temporal.Priority{PriorityKey: turnOf(ctx), FairnessKey: t.Team, FairnessWeight: t.Weight},
 		RetryPolicy: &temporal.RetryPolicy{
 			InitialInterval:        t.Retry,
 			BackoffCoefficient:     2,
@@ -47,6 +48,8 @@ func InPool(name string) bool {
 // queue returns the task queue of an activity.
 func queue(q payload.Queues, name string) string {
 	switch {
+	case name == ActivityIntake:
+		return IntakeQueue
 	case q == payload.Queues{}:
 		return EvalQueue
 	case InPool(name):
@@ -76,14 +79,22 @@ func do[R any](ctx workflow.Context, t payload.Tuning, name, summary string, in 
 // activity: another one may.
 func attempt[R any](ctx workflow.Context, t payload.Tuning, name, summary string, attempts int, in any) (R, error) {
 	ctx = activity(ctx, t, name, summary, attempts)
-	for unknown := 1; ; {
+	for unknown, pause := 1, time.Second; ; {
 		var out R
 		err := workflow.ExecuteActivity(ctx, name, in).Get(ctx, &out)
+		noteAside(ctx, err)
 		if err == nil || ctx.Err() != nil {
 			return out, err
 		}
 		switch errorType(err) {
 		case ErrStopped:
+			// A step that makes every machine sick must let the steps of other jobs pass.
+			if steppedAside(err) && workflow.GetVersion(ctx, "a pause after a sick machine", workflow.DefaultVersion, 1) == 1 {
+				if err := workflow.Sleep(ctx, pause); err != nil {
+					return out, err
+				}
+				pause = min(2*pause, longestAside)
+			}
 			continue
 		case errUnknownActivity:
 			if unknown++; unknown <= rounds && workflow.GetVersion(ctx, "unknown activities are sent again", workflow.DefaultVersion, 1) == 1 {
@@ -109,6 +120,23 @@ func errorType(err error) string {
 		return app.Type()
 	}
 	return ""
+}
+
+// Judged reports whether an error of an activity has its type already, as from [Stopped] or [Failed].
+func Judged(err error) bool { return errorType(err) != "" }
+
+// Outcome says how the activity of ctx has ended: completed, interrupted (its worker ends or steps aside,
+// and another goes on), cancelled or failed.
+func Outcome(ctx context.Context, err error) string {
+	switch {
+	case err == nil:
+		return "completed"
+	case errorType(err) == ErrStopped:
+		return "interrupted"
+	case ctx.Err() != nil:
+		return "cancelled"
+	}
+	return "failed"
 }
 
 // Lost reports whether a job failed with an error of the type [ErrLost].

@@ -16,6 +16,7 @@ import (
 // It continues as new when its history grows long.
 func Search(ctx workflow.Context, in payload.SearchInput) (payload.SearchResult, error) {
 	s := &searcher{in: in.Run, st: in.State}
+	ctx = withAside(ctx, &s.aside)
 	s.batches = batches{
 		folder: in.Run.Folder, tuning: in.Run.Tuning,
 		paused:  func() bool { return s.st.Control.Paused },
@@ -56,7 +57,8 @@ type searcher struct {
 	st      payload.State
 	batches batches
 	signals workflow.ReceiveChannel
-	late    bool // its time is up
+	aside   string // see [payload.Status]
+	late    bool   // its time is up
 }
 
 // handle sets up the queries and listens to the run.
@@ -180,7 +182,7 @@ func (s *searcher) tellRun(ctx workflow.Context) {
 // status returns the present status of the search.
 func (s *searcher) status() payload.Status {
 	return payload.Status{
-		Folder: s.in.Folder, Phase: payload.PhaseSearch, Model: s.in.Model, Space: s.in.Space,
+		Folder: s.in.Folder, Phase: payload.PhaseSearch, Model: s.in.Model, Space: s.in.Space, Aside: s.aside,
 		Paused: s.st.Control.Paused, Stopping: s.st.Control.Stop, Budget: s.st.Control.Budget,
 		Search: &s.st, BatchDone: s.batches.done, Batches: s.batches.total,
 	}

@@ -30,6 +30,7 @@ type slots struct {
 	interceptor.WorkerInterceptorBase
 	n    int
 	free *semaphore.Weighted
+	gate func(context.Context) error // see [NewGatedWorker]
 
 	mu     sync.Mutex
 	ending int // activities whose slots are free although the worker has not released them
@@ -46,7 +47,13 @@ func (s *slots) endsSoon() {
 
 // ReserveSlot waits for a slot, which the worker then asks the server to fill.
 func (s *slots) ReserveSlot(ctx context.Context, _ worker.SlotReservationInfo) (*worker.SlotPermit, error) {
-	return &worker.SlotPermit{}, s.free.Acquire(ctx, 1)
+	err := s.free.Acquire(ctx, 1)
+	if err == nil && s.gate != nil {
+		if err = s.gate(ctx); err != nil {
+			s.free.Release(1)
+		}
+	}
+	return &worker.SlotPermit{}, err
 }
 
 // TryReserveSlot is [slots.ReserveSlot] without waiting.

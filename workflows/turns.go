@@ -1,6 +1,8 @@
 package workflows
 
 import (
+	"cmp"
+
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 )
@@ -22,10 +24,7 @@ func turn(ctx workflow.Context, n int) workflow.Context {
 	return workflow.WithPriority(ctx, temporal.Priority{PriorityKey: n})
 }
 
-// turnOf returns the priority for the activities of ctx.
-func turnOf(ctx workflow.Context) temporal.Priority {
-	if p := workflow.GetActivityOptions(ctx).Priority; p.PriorityKey != 0 {
-		return p
-	}
-	return temporal.Priority{PriorityKey: turnImprove}
+// turnOf returns the turn of the activities of ctx.
+func turnOf(ctx workflow.Context) int {
+	return cmp.Or(workflow.GetActivityOptions(ctx).Priority.PriorityKey, turnImprove)
 }

@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"context"
 	"runtime/debug"
 	"time"
 
@@ -20,8 +21,11 @@ func Register(r worker.WorkflowRegistry) {
 }
 
 // NewWorker returns a worker for the workflows (no activities), not yet started.
-func NewWorker(c client.Client) worker.Worker {
-	w := worker.New(c, WorkflowQueue, worker.Options{
+func NewWorker(c client.Client) worker.Worker { return NewKeyedWorker(c, "") }
+
+// NewKeyedWorker is [NewWorker] for the jobs that are encrypted with the key that has an id.
+func NewKeyedWorker(c client.Client, key string) worker.Worker {
+	w := worker.New(c, Keyed(WorkflowQueue, key), worker.Options{
 		LocalActivityWorkerOnly:          true,
 		MaxConcurrentWorkflowTaskPollers: 4,
 		StickyScheduleToStartTimeout:     time.Second, // a killed worker's sticky queue is given up quickly
@@ -43,7 +47,14 @@ const (
 // NewActivityWorker returns a worker, not yet started and without activities, for a queue.
 // Activities without a free slot here stay in it for other workers.
 func NewActivityWorker(c client.Client, queue string, slots int) worker.Worker {
+	return NewGatedWorker(c, queue, slots, nil)
+}
+
+// NewGatedWorker is [NewActivityWorker] for a worker that calls gate, unless it is nil, before it asks
+// for an activity. It takes none while gate blocks, but those that it has asked for already.
+func NewGatedWorker(c client.Client, queue string, slots int, gate func(context.Context) error) worker.Worker {
 	s := newSlots(slots)
+	s.gate = gate
 	tuner, err := worker.NewCompositeTuner(worker.CompositeTunerOptions{ActivitySlotSupplier: s})
 	if err != nil {
 		panic(err) // without options that could be wrong

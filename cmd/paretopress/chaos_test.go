@@ -284,12 +284,8 @@ func TestKillSubnets(t *testing.T) {
 func checkFront(t *testing.T, folder string, want []byte) {
 	t.Helper()
 	got, err := os.ReadFile(filepath.Join(folder, "front.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(got, want) {
-		t.Errorf("front.json differs from that of an undisturbed run:\n%s\nwant:\n%s", tail(string(got)), tail(string(want)))
-	}
+	require.NoError(t, err)
+	require.Equal(t, string(want), string(got), "front.json differs from that of an undisturbed run")
 }
 
 // proseFile returns a file with a text for the tiny model.

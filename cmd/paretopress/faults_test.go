@@ -4,17 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"math/rand/v2"
-	"net"
-	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -22,190 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/paretopress/paretopress/internal/modeltest"
-	"github.com/paretopress/paretopress/internal/store/storetest"
 )
-
-// link is a TCP proxy on loopback that can be cut and slowed down: the network between the machines
-// of a test.
-type link struct {
-	address string
-	to      string
-	cut     atomic.Bool
-	delay   atomic.Int64 // nanoseconds for each packet
-	mu      sync.Mutex
-	open    map[net.Conn]bool
-}
-
-func newLink(t *testing.T, to string) *link {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
-	k := &link{address: l.Addr().String(), to: to, open: map[net.Conn]bool{}}
-	go func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go k.serve(c)
-		}
-	}()
-	return k
-}
-
-func (k *link) serve(c net.Conn) {
-	defer func() { _ = c.Close() }()
-	if k.cut.Load() {
-		return
-	}
-	far, err := net.DialTimeout("tcp", k.to, time.Second)
-	if err != nil {
-		return
-	}
-	defer func() { _ = far.Close() }()
-	k.mu.Lock()
-	k.open[c], k.open[far] = true, true
-	k.mu.Unlock()
-	done := make(chan struct{}, 2)
-	for _, way := range [][2]net.Conn{{c, far}, {far, c}} {
-		go func() {
-			k.copy(way[1], way[0])
-			done <- struct{}{}
-		}()
-	}
-	<-done
-	k.mu.Lock()
-	delete(k.open, c)
-	delete(k.open, far)
-	k.mu.Unlock()
-}
-
-func (k *link) copy(to io.Writer, from io.Reader) {
-	buffer := make([]byte, 32<<10)
-	for {
-		n, err := from.Read(buffer)
-		time.Sleep(time.Duration(k.delay.Load()))
-		if _, e := to.Write(buffer[:n]); err != nil || e != nil {
-			return
-		}
-	}
-}
-
-// sever cuts the network for a while.
-func (k *link) sever(d time.Duration) {
-	k.cut.Store(true)
-	k.mu.Lock()
-	for c := range k.open {
-		_ = c.Close()
-	}
-	k.mu.Unlock()
-	time.Sleep(d)
-	k.cut.Store(false)
-}
-
-// bucket is an S3 service on loopback that can fail, be slow and be full.
-type bucket struct {
-	url                 string
-	failing, slow, full atomic.Bool
-	scores              sync.Map // a *requests for each name of a score
-}
-
-// requests counts what workers have asked of one score. A worker looks for a score before it writes
-// it, so several may write it only if all have looked before the first one was done.
-type requests struct {
-	stored         atomic.Bool
-	missed, writes atomic.Int64
-}
-
-func newBucket(t *testing.T) *bucket {
-	t.Helper()
-	b := &bucket{}
-	b.url = storetest.Bucket(t, b.around)
-	return b
-}
-
-// around lets requests to the service fail as the bucket says.
-func (b *bucket) around(service http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if b.slow.Load() {
-			time.Sleep(300 * time.Millisecond)
-		}
-		switch {
-		case b.failing.Load():
-			http.Error(w, "", http.StatusServiceUnavailable)
-			return
-		case b.full.Load() && r.Method == http.MethodPut:
-			w.WriteHeader(http.StatusInsufficientStorage)
-			return
-		case strings.Contains(r.URL.Path, "/scores/"):
-			v, _ := b.scores.LoadOrStore(r.URL.Path, new(requests))
-			switch score := v.(*requests); {
-			case r.Method == http.MethodHead && !score.stored.Load():
-				score.missed.Add(1)
-			case r.Method == http.MethodPut:
-				score.writes.Add(1)
-				defer func() { score.stored.CompareAndSwap(false, r.Context().Err() == nil) }()
-			}
-		}
-		service.ServeHTTP(w, r)
-	})
-}
-
-// site is a laptop, a server and some workers that share nothing but the network and a bucket.
-type site struct {
-	t       *testing.T
-	dir     string
-	bucket  *bucket
-	network *link
-	port    string
-	server  *program
-	workers []*program
-	home    *program
-	out     string
-	job     []string
-	rng     *rand.Rand
-}
-
-func newSite(t *testing.T, workers int, rng *rand.Rand) *site {
-	t.Helper()
-	s := &site{t: t, dir: t.TempDir(), bucket: newBucket(t), rng: rng}
-	s.server = serve(t, filepath.Join(s.dir, "server"), "0")
-	s.port = s.server.port(t)
-	s.network = newLink(t, "127.0.0.1:"+s.port)
-	for i := range workers {
-		s.workers = append(s.workers, s.work(i))
-	}
-	return s
-}
-
-func (s *site) work(i int) *program {
-	return start(s.t, filepath.Join(s.dir, fmt.Sprint("worker", i)), "worker", "--address", s.network.address, "--store", s.bucket.url)
-}
-
-// begin starts the job of a run in a new folder.
-func (s *site) begin(out string, job []string) {
-	s.out, s.job = filepath.Join(s.dir, out), job
-	s.home = start(s.t, filepath.Join(s.dir, "laptop"), append([]string{"run", "--json", "--address", s.network.address, "--store", s.bucket.url, "--out", s.out}, job...)...)
-}
-
-// resume goes on with the run after its command was killed, or begins it if it had not got so far.
-func (s *site) resume() {
-	if _, err := os.Stat(filepath.Join(s.out, "job.yaml")); err != nil {
-		s.begin(filepath.Base(s.out), s.job)
-		return
-	}
-	s.home = start(s.t, filepath.Join(s.dir, "laptop"), "run", "--json", "--address", s.network.address, "--resume", "--out", s.out)
-}
-
-// for a while, sets a switch.
-func (s *site) during(what *atomic.Bool) {
-	what.Store(true)
-	time.Sleep(time.Duration(500+s.rng.IntN(2500)) * time.Millisecond)
-	what.Store(false)
-}
 
 // faults are what happens to a site.
 var faults = []struct {
@@ -233,17 +46,13 @@ var faults = []struct {
 		s.home.kill()
 		s.resume()
 	}},
-	{"the server is killed", func(s *site) {
-		s.server.kill()
-		s.server = serve(s.t, filepath.Join(s.dir, "server"), s.port)
-	}},
+	{"the server is killed", (*site).restartServer},
 	{"everything is killed", func(s *site) {
-		s.server.kill()
 		s.home.kill()
 		for _, w := range s.workers {
 			w.kill()
 		}
-		s.server = serve(s.t, filepath.Join(s.dir, "server"), s.port)
+		s.restartServer()
 		for i := range s.workers {
 			s.workers[i] = s.work(i)
 		}
@@ -269,6 +78,26 @@ var faults = []struct {
 			flip(s.t, shards[s.rng.IntN(len(shards))], s.rng)
 		}
 		s.workers[i] = s.work(i)
+	}},
+	{"disks are full", func(s *site) {
+		for i := range 1 + s.rng.IntN(len(s.workers)) {
+			defer s.fill(i)()
+		}
+		time.Sleep(time.Duration(1000+s.rng.IntN(4000)) * time.Millisecond)
+	}},
+	{"a machine without the key joins", func(s *site) {
+		s.strangers = append(s.strangers, s.on(fmt.Sprint("stranger", len(s.strangers)), []string{"PARETOPRESS_KEY="}, "worker", "--wait", "--store", s.bucket.url))
+	}},
+	{"the folder of the home is lost", func(s *site) {
+		if s.id == "" {
+			s.loseFolder()
+			return
+		}
+		for i, w := range s.workers { // each of them is one
+			w.kill()
+			require.NoError(s.t, os.RemoveAll(filepath.Join(s.dir, fmt.Sprint("worker", i))))
+			s.workers[i] = s.work(i)
+		}
 	}},
 }
 
@@ -323,6 +152,16 @@ func (s *site) finish(want []byte) {
 	}
 	if err != nil {
 		s.t.Fatalf("run: %v\n%s\nworker:\n%s", err, tail(s.home.err.String()), tail(s.workers[0].err.String()))
+	}
+	if s.id != "" {
+		s.out = s.bring(s.id)
+	}
+	for _, p := range s.strangers {
+		select {
+		case <-p.ended:
+			s.t.Errorf("a worker without the key has ended:\n%s", tail(p.err.String()))
+		default:
+		}
 	}
 	checkFront(s.t, s.out, want)
 	err = filepath.WalkDir(s.out, func(path string, d fs.DirEntry, err error) error {
@@ -425,24 +264,28 @@ func TestFaults(t *testing.T) {
 		}
 		return job
 	}
-	s := newSite(t, 3, rand.New(rand.NewPCG(chaos, 5)))
+	rng := rand.New(rand.NewPCG(chaos, 5))
 	for done, run := 0, 0; done < n; run++ {
 		seed := strconv.Itoa(run % 3)
 		if fronts[seed] == nil {
 			fronts[seed] = undisturbed(t, job(run))
 		}
 		// Every run has the bucket and the caches for itself, so that none finds its scores.
-		if run > 0 {
-			for _, p := range append(s.workers, s.server) {
-				p.kill()
-			}
-			s = newSite(t, 3, s.rng)
+		s := newSite(t, 3, rng, "PARETOPRESS_KEY="+testKey, "PARETOPRESS_TAKE_OVER=5s")
+		if run%2 == 0 {
+			s.begin("run", job(run))
+		} else {
+			s.detach(job(run))
 		}
-		s.begin("run", job(run))
 		done += s.suffer(done, n-done)
 		s.finish(fronts[seed])
 		if bytes.Contains(s.home.err.Bytes(), []byte("panic")) {
 			t.Error(tail(s.home.err.String()))
+		}
+		for _, p := range slices.Concat(s.workers, s.strangers, []*program{s.server}) {
+			if p != nil {
+				p.kill()
+			}
 		}
 	}
 }

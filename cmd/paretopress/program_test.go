@@ -14,6 +14,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -26,6 +27,7 @@ import (
 const (
 	asProgram = "PARETOPRESS_TEST_MAIN" // if set, the binary runs main
 	diesAt    = "PARETOPRESS_TEST_DIE"  // a regular expression for "STEP PATH" of a durable write
+	fullDisk  = "PARETOPRESS_TEST_FULL" // a file: while it exists, durable writes find no room
 	lastWords = "the test kills this process at "
 )
 
@@ -36,6 +38,14 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
 		if at := os.Getenv(diesAt); at != "" {
 			durable.InjectFault = killAt(regexp.MustCompile(at))
+		}
+		if flag := os.Getenv(fullDisk); flag != "" {
+			durable.InjectFault = func(_, path string) error {
+				if _, err := os.Stat(flag); err == nil {
+					return &os.PathError{Op: "write", Path: path, Err: syscall.ENOSPC}
+				}
+				return nil
+			}
 		}
 		main()
 	}
@@ -88,9 +98,39 @@ func (p *program) succeeds(t *testing.T) {
 // program is a process of paretopress started by a test.
 type program struct {
 	*exec.Cmd
-	out, err bytes.Buffer
+	out, err output
 	ended    chan struct{} // closed when result is there
 	result   error
+}
+
+// output is what a process has printed so far.
+type output struct {
+	mu sync.Mutex
+	b  bytes.Buffer
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.b.Write(p)
+}
+
+func (o *output) String() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.b.String()
+}
+
+func (o *output) Bytes() []byte { return []byte(o.String()) }
+
+// says waits until the process has printed a text on standard error.
+func (p *program) says(t *testing.T, text string) {
+	t.Helper()
+	for began := time.Now(); !strings.Contains(p.err.String(), text); time.Sleep(20 * time.Millisecond) {
+		if time.Since(began) > time.Minute {
+			t.Fatalf("%v does not say %q:\n%s", p.Args[1:], text, tail(p.err.String()))
+		}
+	}
 }
 
 // start starts the program with its own data folder. It is killed when the test ends.

@@ -43,7 +43,7 @@ func (s prefixed) Remove(name string) error { return s.store.Remove(s.ctx, s.pre
 func (l *Link) Exchange(b *bank.Bank) {
 	if l.config != nil {
 		copied := strings.HasPrefix(b.Dir(), l.config.Cache+string(filepath.Separator))
-		b.Exchange(prefixed{l.open, l.config.Store, "banks/" + b.Header().ID() + "/"}, copied)
+		b.Exchange(prefixed{l.open, l.config.Store, bankPrefix(b.Header().ID())}, copied)
 	}
 }
 

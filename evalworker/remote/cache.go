@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -71,7 +72,7 @@ func (l *Link) trim() error {
 	}
 	var all []cached
 	var total int64
-	for _, kind := range []string{cachedRuns, cachedBanks, cachedModels} {
+	for _, kind := range []string{cachedRuns, cachedBanks, cachedModels, cachedHosted, cachedBrought, cachedInputs} {
 		entries, err := os.ReadDir(filepath.Join(l.config.Cache, kind))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -109,4 +110,19 @@ func measure(dir string) (c cached, err error) {
 	c = cached{dir: dir, used: info.ModTime()}
 	c.bytes, _, err = durable.DiskUse(dir)
 	return c, err
+}
+
+// leastRoom is the disk space in bytes below which a worker takes no tasks.
+const leastRoom = 64 << 20
+
+// Examine returns an error if this machine cannot work for others: it cannot write its cache, or the
+// store does not answer.
+func (l *Link) Examine(ctx context.Context) error {
+	if err := durable.CheckSpace(l.config.Cache, leastRoom); err != nil {
+		return fmt.Errorf("no room on its disk: %w", err)
+	}
+	if err := durable.Write(filepath.Join(l.config.Cache, ".examined"), nil); err != nil {
+		return err
+	}
+	return l.config.Store.Ping(ctx)
 }

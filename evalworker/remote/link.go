@@ -38,6 +38,7 @@ type Link struct {
 	open   context.Context // until Close
 	close  context.CancelFunc
 
+	replicas sync.Map // a *Replica by its folder
 	machines machines
 	rate     atomic.Int64 // of the last evaluation, in tokens a second
 }
@@ -67,9 +68,12 @@ func (l *Link) Close() {
 
 // Names in [Config.Cache].
 const (
-	cachedRuns   = "runs"
-	cachedBanks  = "banks"
-	cachedModels = "models"
+	cachedRuns    = "runs"
+	cachedBanks   = "banks"
+	cachedModels  = "models"
+	cachedHosted  = "hosted"  // replicas that workers work in
+	cachedBrought = "brought" // replicas that commands read
+	cachedInputs  = "inputs"  // of replicas
 )
 
 // Connected reports whether there is a store.

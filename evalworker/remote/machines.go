@@ -2,9 +2,14 @@ package remote
 
 import (
 	"cmp"
+	"crypto/rand"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -43,10 +48,31 @@ type sighting struct {
 	alive bool      // it has been renewed since somebody looked first, or is of the last seconds
 }
 
+// Hostname names this machine in messages.
+func Hostname() string {
+	host, _ := os.Hostname() // informative only
+	return host
+}
+
+// Seat returns a name to announce a worker under, until leave is called. A worker that is started again
+// gets the name that it had, so it replaces an announcement that nobody withdrew.
+func (l *Link) Seat() (name string, leave func()) {
+	for n := 0; os.MkdirAll(l.config.Cache, 0o755) == nil; n++ {
+		lock := filepath.Join(l.config.Cache, fmt.Sprint(".worker-", n))
+		unlock, err := durable.TryLock(lock)
+		if err == nil {
+			return durable.Digest([]byte(Hostname()), []byte(lock))[:16], unlock
+		}
+		if !errors.Is(err, durable.ErrLocked) {
+			break
+		}
+	}
+	return strings.ToLower(rand.Text()), func() {}
+}
+
 // Announce says what this process can do for runs with a store.
 func (l *Link) Announce(name string) error {
-	host, _ := os.Hostname() // informative only
-	a := announcement{payload.Machine{Host: host, Slots: l.host.Options.Slots, Threads: l.host.Options.Threads, Card: l.config.Card, Speed: float64(l.rate.Load())}, time.Now().UnixNano()}
+	a := announcement{payload.Machine{Host: Hostname(), Slots: l.host.Options.Slots, Threads: l.host.Options.Threads, Card: l.config.Card, Speed: float64(l.rate.Load())}, time.Now().UnixNano()}
 	for by := range l.host.Options.Evaluators {
 		a.Evaluators = append(a.Evaluators, by)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 
 	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/evalworker/price"
@@ -28,8 +27,7 @@ func versions() map[string]string {
 // unfit returns the error of a worker that cannot work on a run as others do. They take its place,
 // however long that takes.
 func unfit(format string, args ...any) error {
-	host, _ := os.Hostname() // informative only
-	return workflows.Stopped(fmt.Errorf("the worker on %s leaves this run to others: %s", host, fmt.Sprintf(format, args...)))
+	return workflows.Stopped(fmt.Errorf("the worker on %s leaves this run to others: %s", Hostname(), fmt.Sprintf(format, args...)))
 }
 
 // fits returns an error if this worker would compute something else than the others do for the run

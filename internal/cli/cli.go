@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"regexp"
 	"runtime/debug"
@@ -60,6 +61,11 @@ type session struct {
 	looked      time.Time        // whether the store was emptied
 	metrics     *metrics.Metrics // of the workers; nil if nobody asked for them
 
+	log     *slog.Logger // takes the messages of a command that stays; nil for others
+	daemon  *daemon      // the same command's state
+	brought string       // file of a run that export has brought from the store, and only copies
+	team    teamFlags
+
 	models map[string]*model.Checkpoint // open ones, by path
 
 	// card finds the graphics card that llama.cpp would use, if there is one.
@@ -76,6 +82,10 @@ func usagef(format string, args ...any) error { return usageError{fmt.Errorf(for
 
 // errInterrupted ends a command that the user stopped. Nothing more is printed for it.
 var errInterrupted = errors.New("interrupted")
+
+// ErrTerminated is the cause with which the caller of [Run] cancels its context for SIGTERM. A worker or
+// a server that has stopped cleanly then ends with exit code 0, as service managers expect.
+var ErrTerminated = fmt.Errorf("terminated: %w", context.Canceled)
 
 // isCanceled reports whether err is the end of a context, also where a call of the Temporal server
 // reports it: such errors do not wrap [context.Canceled].
@@ -110,6 +120,8 @@ func Run(ctx context.Context, o Options) int {
 	case err == nil || errors.Is(err, errInterrupted):
 	case code == exitInterrupted:
 		fmt.Fprintln(s.Stderr, "paretopress: interrupted")
+	case s.log != nil:
+		s.log.Error(oneLine(err))
 	default:
 		fmt.Fprintf(s.Stderr, "paretopress: %s\n", oneLine(err))
 	}
@@ -132,7 +144,10 @@ the original. Long searches survive Ctrl-C, crashes and power cuts.`,
 		Args:          exactArgs(0, ""),
 		// An unknown PARETOPRESS_KERNEL is an error; the program does not silently choose another
 		// one.
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			if err := s.setFromEnvironment(cmd); err != nil {
+				return err
+			}
 			if err := kernel.Init(); err != nil {
 				return usageError{err}
 			}
@@ -151,7 +166,10 @@ the original. Long searches survive Ctrl-C, crashes and power cuts.`,
 			if err := limitMemory(cmd.Flags(), s.Getenv); err != nil {
 				return err
 			}
-			return s.locateData()
+			if err := s.locateData(); err != nil {
+				return err
+			}
+			return s.bringRun(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -169,7 +187,12 @@ Exit codes:
 ` + exitHelp("  ") + `{{end}}`)
 	root.SetFlagErrorFunc(flagError)
 	root.AddCommand(s.runCommand(), s.serverCommand(), s.workerCommand(), s.jobsCommand(), s.frontCommand(), s.reportCommand(),
-		s.evalCommand(), s.checkCommand(), s.exportCommand(), s.publishCommand(), s.finetuneCommand(), s.nasCommand(), s.bankCommand(), s.modelCommand(), s.benchCommand(), s.manCommand(), s.llamaCommand(), s.codecCommand())
+		s.evalCommand(), s.checkCommand(), s.exportCommand(), s.publishCommand(), s.finetuneCommand(), s.nasCommand(), s.bankCommand(), s.storeCommand(), s.modelCommand(), s.benchCommand(), s.manCommand(), s.llamaCommand(), s.codecCommand())
+	for _, cmd := range root.Commands() {
+		if _, reads := readsRuns[cmd.Name()]; reads {
+			s.storeFlag(cmd.Flags())
+		}
+	}
 	fitHelp(root, widthOf(s.Stdout))
 	return root
 }
@@ -197,6 +220,10 @@ func version() string {
 
 // say prints a message on standard error.
 func (s *session) say(format string, args ...any) {
+	if s.log != nil {
+		s.log.Info(strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " "))
+		return
+	}
 	fmt.Fprintf(s.Stderr, format+"\n", args...)
 }
 

@@ -44,10 +44,18 @@ func (u *unreadable) cause() error {
 	}
 }
 
-// errCannotWork returns the error of workers that are given a job which they cannot read. Whatever
-// they take of it has to time out, so they had better end.
+// errCannotWork returns the error of workers that are given a job which they cannot read. That happens
+// only to jobs that were started on the queue for those without a key.
 func errCannotWork(cause error) error {
 	return fmt.Errorf("the server has a job that the workers of this process cannot read: %w", cause)
+}
+
+// keyText names a key for somebody who lacks it, after the word "worker"; empty without one.
+func keyText(id string) string {
+	if id == "" {
+		return ""
+	}
+	return " that has the key with id " + id
 }
 
 // defaultCodecAddress is beside the port of the UI.

@@ -22,6 +22,7 @@ import (
 	"github.com/paretopress/paretopress/internal/devserver"
 	"github.com/paretopress/paretopress/internal/devserver/lease"
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/joblog"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/workflows"
 )
@@ -218,6 +219,9 @@ func (s *session) dial(ctx context.Context, o client.Options, ui string) (*backe
 	if s.metrics != nil {
 		s.metrics.Configure(&o)
 	}
+	if s.log != nil {
+		o.Interceptors = append(o.Interceptors, joblog.New(s.log))
+	}
 	o.Logger = quietLogger{}
 	if err := checkCertificates(o.ConnectionOptions); err != nil {
 		return nil, err
@@ -314,7 +318,7 @@ func (s *session) startWorkers(b *backend, slots, threads int) error {
 	var err error
 	if s.remote == nil {
 		w, err = evalworker.New(b.client, o)
-	} else if home, e := s.homeID(); e != nil {
+	} else if home, e := s.homeID(); e != nil && s.daemon == nil { // on a full disk it is the home of no folder
 		err = e
 	} else {
 		if card, ok := s.card(context.Background()); ok {
@@ -324,14 +328,30 @@ func (s *session) startWorkers(b *backend, slots, threads int) error {
 		if err == nil && b.embedded() {
 			w.AlsoLocal(b.client)
 		}
+		if err == nil && s.daemon != nil {
+			w.Stay(s.service(b))
+		}
 	}
 	if err != nil {
 		return err
 	}
+	return s.startWorker(b, w)
+}
+
+// startWorker starts a worker for b, which takes the jobs of all keys that this process has.
+func (s *session) startWorker(b *backend, w *evalworker.Worker) error {
+	keys, err := s.keys()
+	if err != nil {
+		return err
+	}
+	w.AlsoKeys(keys.Reads()...)
 	if err := w.Start(); err != nil {
 		return fmt.Errorf("start workers: %w", err)
 	}
 	b.workers = w
+	if s.daemon != nil {
+		s.daemon.workers.Store(w)
+	}
 	return nil
 }
 

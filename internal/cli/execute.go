@@ -13,6 +13,7 @@ import (
 	"github.com/paretopress/paretopress/internal/devserver/lease"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/workflows"
+	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // jobSteps are the steps of execute that differ between runs and trainings.
@@ -25,6 +26,9 @@ type jobSteps struct {
 // execute writes a job into its folder, starts its workflow or attaches to it, follows it to the
 // end and prints the result.
 func (s *session) execute(ctx context.Context, rf runFlags, k jobKind, p jobLocation, workers int, do jobSteps) error {
+	if err := s.team.check(); err != nil {
+		return err
+	}
 	if p.exists {
 		if err := s.useJobServer(p.folder); err != nil {
 			return err
@@ -40,6 +44,9 @@ func (s *session) execute(ctx context.Context, rf runFlags, k jobKind, p jobLoca
 	folder, running, err := b.running(ctx, p.id)
 	if err != nil {
 		return err
+	}
+	if running && payload.Hosted(folder) && !p.exists {
+		return usagef("this job was handed to the workers and is at work; follow it with: paretopress jobs watch %s%s", p.id, s.serverFlags())
 	}
 	if (running || folder != "" && interrupted(folder)) && folder != p.folder {
 		if _, err := os.Stat(folder); !errors.Is(err, fs.ErrNotExist) {
@@ -74,6 +81,9 @@ func (s *session) execute(ctx context.Context, rf runFlags, k jobKind, p jobLoca
 	if err := markStopped(p.folder, state); err != nil {
 		return err
 	}
+	if rf.detach {
+		return s.printDetached(ctx, b, p.id, p.folder)
+	}
 	began := time.Now()
 	s.say("%-7s %s", k.name, p.id)
 	s.say("folder  %s", p.folder)
@@ -86,7 +96,7 @@ func (s *session) execute(ctx context.Context, rf runFlags, k jobKind, p jobLoca
 		}
 	}
 	if !b.embedded() {
-		s.warnWithoutWorkers(ctx, b)
+		s.warnWithoutWorkers(ctx, b, false)
 	}
 	for renewals := 0; ; renewals++ {
 		err = s.follow(ctx, b, p.id, func(ctx context.Context) (*backend, error) { return s.succeed(ctx, b, workers) })
@@ -159,7 +169,7 @@ func again(quick bool) string {
 // stopped otherwise.
 func (s *session) leave(b *backend, k jobKind, p jobLocation, quick bool) error {
 	if b.stays() && s.remote != nil {
-		s.say("\nthe other machines finish what they have begun; this one has the folder, and goes on with: paretopress %s --resume --out %s%s%s", k.command, jobs.ShellWord(p.folder), again(quick), s.serverFlags())
+		s.say("\nthe other machines finish what they have begun; a worker that stays takes a run over after some minutes, and this machine goes on with: paretopress %s --resume --out %s%s%s", k.command, jobs.ShellWord(p.folder), again(quick), s.serverFlags())
 		return errInterrupted
 	}
 	if b.stays() {
@@ -176,6 +186,9 @@ func (s *session) leave(b *backend, k jobKind, p jobLocation, quick bool) error 
 // backendFor returns the server for a job: one that is running already, or the embedded one with
 // workers. It waits for a server that another process is just starting or stopping.
 func (s *session) backendFor(ctx context.Context, rf runFlags, workers int) (*backend, error) {
+	if rf.detach {
+		return s.stayingServer(ctx)
+	}
 	b, err := s.reach(ctx, devserver.Options{Port: rf.port, UIPort: rf.uiPort}, workers, serverPatience)
 	if err == nil && b.embedded() {
 		s.say("started the Temporal server on %s", s.data)

@@ -38,7 +38,7 @@ var exitCodes = []struct {
 	{exitChanged, "the model, a text or the questions of a run have changed since it began"},
 	{exitNothingNew, "publish found nothing new: nothing to write or upload, or no stale collection"},
 	{exitLater, "a server did not answer or was busy: try again later"},
-	{exitInterrupted, "interrupted by Ctrl-C or SIGTERM"},
+	{exitInterrupted, "interrupted by Ctrl-C or SIGTERM; worker and server end with 0 on SIGTERM"},
 }
 
 // errNothingNew ends a command that had nothing to do, where scripts need to know that.

@@ -52,6 +52,9 @@ calibrated on.`,
 					return usagef("--split: %w", err)
 				}
 			}
+			if s.brought != "" {
+				return s.exportBrought(in)
+			}
 			if args, err = s.subject(cmd, args); err != nil {
 				return err
 			}

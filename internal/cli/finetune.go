@@ -42,6 +42,7 @@ Interrupted trainings continue with --resume. Every flag can also be a key of a 
 	f.BoolVar(&rf.dry, "dry-run", false, "print the job and what it would train, and stop")
 	s.cache.flag(f)
 	s.storeFlag(f)
+	s.teamFlags(f)
 	f.IntVar(&rf.port, "port", 0, "port of the embedded server (0: a free one)")
 	f.IntVar(&rf.uiPort, "ui-port", 0, "port of the embedded UI (0: a free one)")
 	briefHelp(cmd, "model", "config", "bank", "text", "method", "density", "steps", "learning-rate", "file", "out", "resume", "dry-run", "store", "data", "json")

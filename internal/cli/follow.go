@@ -101,6 +101,7 @@ func (s *session) follow(ctx context.Context, b *backend, id string, again func(
 				p.behind = ", behind " + strings.Join(ids, ", ")
 			}
 		}
+		p.home = b.workers != nil
 		p.show(status)
 		if waiting && s.emptied(ctx, b) {
 			return errEmptied
@@ -144,6 +145,10 @@ func (p *progress) draw(st payload.Status) {
 	switch {
 	case st.Paused:
 		trouble = "paused"
+	case st.Aside != "" && !slices.ContainsFunc(st.Pending, func(a payload.Pending) bool { return a.Running }):
+		trouble = joinNotes(waitingNote, st.Aside)
+	case st.Waiting(p.now()) && p.home:
+		trouble = joinNotes(waitingNote+p.behind, trouble)
 	case st.Waiting(p.now()):
 		trouble = joinNotes(cmp.Or(homeNote(st), waitingNote+p.behind), trouble)
 	}
@@ -171,11 +176,19 @@ func (p *progress) sayFiles(st payload.Status) {
 		}
 		p.files[f.Path] = f.ID
 		if known {
-			p.say("file    %s is a better mix now", f.Path)
+			p.say("file    %s is a better mix now", shown(f))
 		} else {
-			p.say("file    %s (%s) is ready; a better one will replace it", f.Path, megabytes(f.Bytes))
+			p.say("file    %s (%s) is ready; a better one will replace it", shown(f), megabytes(f.Bytes))
 		}
 	}
+}
+
+// shown returns the path of a run's file, or its name if it lies in the store.
+func shown(f payload.File) string {
+	if payload.Hosted(f.Path) {
+		return filepath.Base(f.Path)
+	}
+	return f.Path
 }
 
 // sayMachines names the machines that work on a run with a store whenever others join or leave.
@@ -218,7 +231,7 @@ func (p *progress) sayWorth(st payload.Status) {
 		at := slices.IndexFunc(st.Report.Front, func(r payload.FrontRow) bool { return r.ID == f.ID && r.HeldOut != nil })
 		if at >= 0 {
 			m := st.Report.Front[at].HeldOut
-			p.say("file    %s has a KL of %s ± %s; measuring the baselines", f.Path, small(m.KL), small(m.KLErr))
+			p.say("file    %s has a KL of %s ± %s; measuring the baselines", shown(f), small(m.KL), small(m.KLErr))
 		}
 	}
 }
@@ -302,8 +315,9 @@ func pendingProgress(list []payload.Pending) (done, total int64, unit string) {
 	return done, total, unit
 }
 
-// againNote is for an activity whose worker died, or its machine, which is no failure of the job.
-const againNote = "again after its worker died"
+// againNote is for an activity whose worker has died or was cut off from the server, which is no
+// failure of the job.
+const againNote = "again after a silence of its worker"
 
 // againTime is how long againNote is displayed: in plain lines at most once.
 const againTime = plainInterval
@@ -438,26 +452,21 @@ func related(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPr
 // workerPatience is how long a server that has just started is given to get a worker.
 const workerPatience = 3 * time.Second
 
-// warnWithoutWorkers prints a warning if there is no worker to carry out the run.
-func (s *session) warnWithoutWorkers(ctx context.Context, b *backend) {
-	queue := workflows.EvalQueue
-	if s.remote != nil {
+// warnWithoutWorkers prints a warning if there is no worker to carry out the run. A hosted one needs a
+// home among them.
+func (s *session) warnWithoutWorkers(ctx context.Context, b *backend, hosted bool) {
+	queue, key := workflows.EvalQueue, s.tuning().Key
+	if hosted {
+		queue = workflows.HostQueue(s.remote.Store.ID())
+	} else if s.remote != nil {
 		queue = workflows.PoolQueue(s.remote.Store.ID())
 	}
+	queue = workflows.Keyed(queue, key)
 	ok, err := workflows.PolledQueue(ctx, b.client, b.namespace, queue)
 	for began := time.Now(); err == nil && !ok && ctx.Err() == nil && time.Since(began) < workerPatience; ok, err = workflows.PolledQueue(ctx, b.client, b.namespace, queue) {
 		time.Sleep(pollInterval)
 	}
 	if err == nil && !ok {
-		s.say("no worker %s is connected to %s yet; start one with: paretopress worker%s%s", s.whichJobs(), b.address, s.serverFlags(), s.storeFlags())
+		s.say("no worker %s is connected to %s yet; start one with: paretopress worker%s%s", s.whichJobs()+keyText(key), b.address, s.serverFlags(), s.storeFlags())
 	}
-}
-
-// tuning returns the defaults, or the shorter heartbeat timeout that the environment asks for.
-func (s *session) tuning() payload.Tuning {
-	d, err := time.ParseDuration(s.Getenv("PARETOPRESS_HEARTBEAT"))
-	if err != nil || d <= 0 {
-		return payload.Tuning{}
-	}
-	return payload.Tuning{Heartbeat: d}
 }

@@ -66,7 +66,7 @@ func (s *session) keepInterrupted(ctx context.Context, b *backend) error {
 	}
 	for _, id := range ids {
 		folder, running, err := b.running(ctx, id)
-		if err != nil {
+		if err != nil && !errors.Is(err, errOtherKey) {
 			return err
 		}
 		if !running || folder == "" {

@@ -7,14 +7,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 	enumspb "go.temporal.io/api/enums/v1"
 
-	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/workflows"
@@ -28,6 +26,7 @@ func (s *session) jobsCommand() *cobra.Command {
 		Args:  exactArgs(0, ""),
 		RunE:  func(cmd *cobra.Command, _ []string) error { return s.jobsList(cmd.Context()) },
 	}
+	s.storeFlag(cmd.PersistentFlags())
 	one := func(use, short string, f func(ctx context.Context, b *backend, id string) error) *cobra.Command {
 		return &cobra.Command{
 			Use: use + " RUN", Short: short, Args: exactArgs(1, "the id or the folder of a run or training"),
@@ -162,6 +161,11 @@ func (s *session) jobResume(ctx context.Context, run string) error {
 	}
 	if err == nil {
 		defer b.close(s)
+		if folder == "" || stopReason(folder) == stateDetached {
+			if done, err := s.resumeStored(ctx, b, id); done || err != nil {
+				return err
+			}
+		}
 		if _, running, err := b.running(ctx, id); err != nil || running || folder == "" {
 			if err != nil {
 				return err
@@ -171,7 +175,7 @@ func (s *session) jobResume(ctx context.Context, run string) error {
 				control, err := workflows.Update(ctx, b.client, id, workflows.UpdateResume)
 				return s.printUpdate(id, "resumed", control, err)
 			}
-			if _, err := os.Stat(filepath.Join(folder, jobdir.Store)); folder == "" || err != nil {
+			if _, err := os.Stat(filepath.Join(folder, jobdir.Store)); folder == "" || err != nil || payload.Hosted(st.Folder) {
 				return s.printUpdate(id, "is at work", payload.Control{Budget: st.Budget}, nil)
 			} // otherwise it may wait for this machine, which has its folder
 		}
@@ -203,332 +207,11 @@ func (s *session) printUpdate(id, what string, control payload.Control, err erro
 	return nil
 }
 
-// States of a job that has its result.
-const (
-	stateDone  = "done"
-	stateQuick = "done (quick)" // a run with its first files, which were all that it was asked for
-)
-
-// jobRow is a line of jobs list: a run or a training.
-type jobRow struct {
-	ID     string `json:"id"`
-	Kind   string `json:"kind"`  // run, finetune or nas: the command that started it
-	State  string `json:"state"` // running, waiting for a worker, paused, done, done (quick), or why it stands still
-	Phase  string `json:"phase,omitempty"`
-	Model  string `json:"model"`
-	Space  string `json:"space,omitempty"`
-	Method string `json:"method,omitempty"` // of a training
-	Target string `json:"target,omitempty"`
-	Tokens int64  `json:"tokens"`
-	Budget int64  `json:"budget"`
-	Folder string `json:"folder"`
-	Resume string `json:"resume,omitempty"` // the command that goes on with a job that stands still
-
-	Started time.Time `json:"started,omitzero"` // first; by the times of the folder's files
-	Ended   time.Time `json:"ended,omitzero"`   // of a job that has its result
-
-	Elsewhere bool `json:"elsewhere,omitempty"` // its folder is not known here, but it runs on the server
-}
-
-// done reports whether the job has what it was asked for.
-func (r jobRow) done() bool { return r.State == stateDone || r.State == stateQuick }
-
-// open reports whether the job's folder does not say how it has ended.
-func (r jobRow) open() bool { return r.State == stateUnfinished || r.State == stateKilled }
-
-// jobsList prints the runs and trainings of the data folder. The states of running ones come from
-// the server, if there is one.
-func (s *session) jobsList(ctx context.Context) error {
-	ids, folders, err := s.listRuns()
-	if err != nil {
-		return err
-	}
-	b, err := s.connect(ctx)
-	if err != nil && !errors.Is(err, errNoServer) && !s.withoutServer(ctx, err) {
-		return err
-	}
-	if err == nil {
-		defer b.close(s)
-	}
-	rows, still, others := []jobRow{}, []string{}, map[place]*backend{}
-	defer func() {
-		for _, other := range others {
-			if other != nil {
-				other.close(s)
-			}
-		}
-	}()
-	for i, id := range ids {
-		row, err := readJobRow(id, folders[i])
-		if err != nil {
-			return err
-		}
-		var at place
-		if row.open() {
-			if at, err = placeOf(folders[i]); err != nil {
-				return err
-			}
-		}
-		if at.Address != "" && (b == nil || b.address != at.Address) {
-			s.addRemoteStatus(ctx, &row, at, others)
-		} else if b != nil {
-			if err := b.liveRow(ctx, &row); s.withoutServer(ctx, err) {
-				b = nil
-			} else if err != nil {
-				return err
-			}
-		}
-		if row.State == stateUnfinished || slices.Contains(standing, row.State) {
-			row.Resume = s.resumeCommand(row.ID)
-			still = append(still, row.ID)
-		}
-		rows = append(rows, row)
-	}
-	if b != nil {
-		elsewhere, err := b.elsewhere(ctx, ids)
-		if err != nil && !s.withoutServer(ctx, err) {
-			return err
-		}
-		rows = append(rows, elsewhere...)
-	}
-	if s.json {
-		return s.printJSON(rows)
-	}
-	if len(rows) == 0 {
-		s.say("no runs or trainings in %s yet; start one with: paretopress run", s.runsDir())
-		return nil
-	}
-	slices.SortStableFunc(rows, func(a, b jobRow) int { return a.Started.Compare(b.Started) })
-	var cells [][]string
-	for _, r := range rows {
-		space, target := r.Space, r.Target
-		if r.Kind != runKind.command {
-			space, target = r.Kind, r.Method
-		}
-		cells = append(cells, []string{r.ID, r.State, r.Phase, r.Model, space, target, count(r.Tokens) + "/" + count(r.Budget), clock(r.Started), clock(r.Ended)})
-	}
-	table(s.Stdout, []string{"ID", "STATE", "PHASE", "MODEL", "SPACE", "TARGET", ">TOKENS", "STARTED", "ENDED"}, cells)
-	switch len(still) {
-	case 0:
-	case 1:
-		s.say("resume the stopped job with: %s", s.resumeCommand(still[0]))
-	default:
-		s.say("resume a stopped job with: %s", s.resumeCommand("ID"))
-	}
-	return nil
-}
-
-// withoutServer reports whether an error means that the server of the data folder does not answer,
-// as while the command ends that runs it. It says so: what is known of jobs is then what their
-// folders say.
-func (s *session) withoutServer(ctx context.Context, err error) bool {
-	if s.external() || ctx.Err() != nil || !mayPass(err) {
-		return false
-	}
-	s.say("the server of this data folder does not answer; the states are those that the folders have")
-	return true
-}
-
-// readJobRow returns the row of a job from its folder.
-func readJobRow(id, folder string) (jobRow, error) {
-	row, err := readRow(id, folder)
-	// A job that is done may have been extended and interrupted.
-	if why := stopReason(folder); err == nil && (why == stateInterrupted || why != "" && row.State != stateDone) {
-		row.State, row.Phase = why, ""
-	}
-	row.Started = changed(folder, jobdir.ID)
-	if row.done() {
-		row.Ended = changed(folder, jobdir.Front, jobdir.Result, filepath.Join(jobdir.StepQuantized, jobdir.Front), filepath.Join(jobdir.StepSearch, jobdir.Front))
-	}
-	return row, err
-}
-
-// changed returns when the first of the named files that a folder has was written.
-func changed(folder string, names ...string) time.Time {
-	for _, name := range names {
-		if info, err := os.Stat(filepath.Join(folder, name)); err == nil {
-			return info.ModTime().Truncate(time.Second)
-		}
-	}
-	return time.Time{}
-}
-
-// clock prints a time for people.
-func clock(t time.Time) string {
-	if t.IsZero() {
-		return ""
-	}
-	return t.Local().Format("Jan _2 15:04")
-}
-
-func readRow(id, folder string) (jobRow, error) {
-	kind, err := kindAt(folder)
-	row := jobRow{ID: id, Kind: kind.command, State: stateUnfinished, Folder: folder}
-	switch {
-	case err != nil:
-		return row, err
-	case kind == trainingKind:
-		return readTrainingRow(row)
-	case kind == subnetsKind:
-		return readSubnetsRow(row)
-	}
-	job, err := jobs.ReadRun(folder)
-	if err == nil {
-		job, err = job.Limited(folder)
-	}
-	if err != nil {
-		return row, err
-	}
-	row.Model, row.Space, row.Target, row.Budget = job.ModelName(), job.Space, job.Target, job.Budget
-	if job.Memory != "" {
-		row.Target = "memory=" + job.Memory
-	}
-	front, err := front.Read(folder)
-	switch {
-	case errors.Is(err, os.ErrNotExist):
-	case err != nil:
-		return row, err
-	default:
-		row.Tokens = front.Tokens
-		switch {
-		case !front.Partial:
-			row.State, row.Phase = stateDone, payload.PhaseDone
-		case front.Ended == payload.EndedQuick:
-			row.State = stateQuick
-		}
-	}
-	return row, nil
-}
-
-// readTrainingRow returns the row of a training.
-func readTrainingRow(row jobRow) (jobRow, error) {
-	job, err := jobs.ReadTraining(row.Folder)
-	if err != nil {
-		return row, err
-	}
-	row.Model, row.Method = job.ModelName(), job.Method
-	row.Tokens, row.Budget = learnt(row.Folder, job)
-	_, err = readTrained(row.Folder)
-	switch {
-	case errors.Is(err, os.ErrNotExist):
-		return row, nil
-	case err == nil:
-		row.State, row.Phase = stateDone, payload.PhaseDone
-	}
-	return row, err
-}
-
-// readSubnetsRow returns the row of a search for subnetworks. Its tokens are the sum over its
-// searches.
-func readSubnetsRow(row jobRow) (jobRow, error) {
-	job, err := jobs.ReadSubnets(row.Folder)
-	if err != nil {
-		return row, err
-	}
-	row.Model, row.Method = job.ModelName(), job.Method
-	for _, step := range job.Plan(row.Folder) {
-		if step.Run == nil {
-			continue
-		}
-		run, err := step.Run.Limited(step.Path)
-		if err != nil {
-			return row, err
-		}
-		row.Budget += run.Budget
-		front, err := front.Read(step.Path)
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return row, err
-		}
-		row.Tokens += front.Tokens
-	}
-	left, err := subnetsPlan{jobLocation{folder: row.Folder}, job}.left()
-	if err == nil && left == "" {
-		row.State, row.Phase = stateDone, payload.PhaseDone
-	}
-	return row, err
-}
-
-// elsewhere returns the jobs that run on the server but are not among the known ones: others have
-// started them on other machines, or on another data folder.
-func (b *backend) elsewhere(ctx context.Context, known []string) (rows []jobRow, err error) {
-	all, err := workflows.Jobs(ctx, b.client, b.namespace)
-	if err != nil {
-		return nil, err
-	}
-	kinds := map[string]jobKind{workflows.WorkflowCompress: runKind, workflows.WorkflowFinetune: trainingKind, workflows.WorkflowSubnets: subnetsKind}
-	for _, j := range all {
-		if slices.Contains(known, j.ID) {
-			continue
-		}
-		row := jobRow{ID: j.ID, Kind: kinds[j.Workflow].command, Started: j.Started.Truncate(time.Second), Elsewhere: true}
-		if err := b.liveRow(ctx, &row); err != nil {
-			return nil, err
-		}
-		rows = append(rows, row)
-	}
-	return rows, nil
-}
-
-// liveRow adds the server's information about a running job.
-func (b *backend) liveRow(ctx context.Context, row *jobRow) error {
-	_, status, err := b.execution(ctx, row.ID)
-	if errors.Is(err, errOtherKey) {
-		row.State = errOtherKey.Error()
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if status != enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING {
-		ended := map[enumspb.WorkflowExecutionStatus]string{enumspb.WORKFLOW_EXECUTION_STATUS_CANCELED: stateCancelled, enumspb.WORKFLOW_EXECUTION_STATUS_FAILED: stateFailed}[status]
-		if ended != "" && row.open() {
-			row.State = ended
-		}
-		return nil
-	}
-	row.State = "running"
-	st, err := workflows.GetStatus(ctx, b.client, row.ID)
-	if err != nil {
-		row.State = "waiting for a worker" // queries are answered by workers
-		return nil
-	}
-	row.Phase = st.Phase
-	if row.Elsewhere {
-		row.Model, row.Space, row.Folder = st.Model, st.Space, st.Folder
-	}
-	switch {
-	case st.Paused:
-		row.State = "paused"
-	case b.cancelling(ctx, row.ID):
-		row.State = "being cancelled"
-	case st.Waiting(time.Now()):
-		row.State = "waiting for a worker"
-		if !slices.ContainsFunc(st.Pending, func(a payload.Pending) bool { return !a.Home }) {
-			row.State = "waiting for the machine with its folder"
-		}
-	}
-	if t := st.Training; t != nil {
-		row.Tokens, row.Budget = t.Learnt(row.Budget)
-		return nil
-	}
-	if st.Subnets != nil {
-		return nil
-	}
-	row.Budget = st.Budget
-	if st.Search != nil {
-		row.Tokens = st.Search.Tokens
-	}
-	return nil
-}
-
-// cancelling reports whether somebody has cancelled a job that runs.
-func (b *backend) cancelling(ctx context.Context, id string) bool {
-	d, err := b.client.DescribeWorkflowExecution(ctx, id, "")
-	return err == nil && d.GetWorkflowExtendedInfo().GetCancelRequested()
-}
-
 // jobShow prints the status of a job.
 func (s *session) jobShow(ctx context.Context, b *backend, id string) error {
+	if err := b.answerable(ctx, id); err != nil {
+		return err
+	}
 	st, err := workflows.GetStatus(ctx, b.client, id)
 	if err != nil {
 		return err
@@ -564,6 +247,9 @@ func (s *session) printStatus(b *backend, id string, st payload.Status) {
 		s.printf(" (%s)", cmp.Or(homeNote(st), waitingNote))
 	}
 	fmt.Fprintln(s.Stdout)
+	if st.Aside != "" {
+		s.printf("note    %s\n", st.Aside)
+	}
 	if t := st.Training; t != nil && t.Prepared != nil {
 		fmt.Fprintf(s.Stdout, "model   %s\ntrains  %s weights of %d matrices, step %d of %d\n", t.Prepared.Model, count(t.Prepared.Trainable), t.Prepared.Targets, t.Step, t.Steps)
 	}
@@ -586,6 +272,9 @@ func (s *session) printStatus(b *backend, id string, st payload.Status) {
 	}
 	for _, a := range pending {
 		line := fmt.Sprintf("task    %s, attempt %d", a.Activity, a.Attempt)
+		if a.Running {
+			line += ", on " + hostOf(a.Worker)
+		}
 		if a.Progress.Total > 0 {
 			line += fmt.Sprintf(", %d of %d %s", a.Progress.Done, a.Progress.Total, a.Progress.Unit)
 		}
@@ -637,6 +326,9 @@ func (s *session) printStatus(b *backend, id string, st payload.Status) {
 
 // jobWatch follows a run and prints its front when it is done.
 func (s *session) jobWatch(ctx context.Context, b *backend, id string) error {
+	if err := b.answerable(ctx, id); err != nil {
+		return err
+	}
 	st, err := workflows.GetStatus(ctx, b.client, id)
 	if err != nil {
 		return err
@@ -648,6 +340,9 @@ func (s *session) jobWatch(ctx context.Context, b *backend, id string) error {
 	if ctx.Err() != nil {
 		s.say("\nthe job continues; watch it with: paretopress jobs watch %s%s", id, s.serverFlags())
 		return errInterrupted
+	}
+	if now, e := b.status(ctx, id); err == nil && e == nil && payload.Hosted(now.Folder) {
+		return s.printHosted(id, now)
 	}
 	if errors.Is(err, errEmptied) {
 		return fmt.Errorf("%s waits in vain: %w; go on with: %s", id, err, s.resumeCommand(id))

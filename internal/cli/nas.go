@@ -49,6 +49,7 @@ is the current step. Every flag can also be a key of a YAML file given with -f.`
 	f.BoolVar(&rf.dry, "dry-run", false, "only print the job and what its steps take")
 	s.cache.flag(f)
 	s.storeFlag(f)
+	s.teamFlags(f)
 	f.IntVar(&rf.port, "port", 0, "port of the embedded server (0: a free one)")
 	f.IntVar(&rf.uiPort, "ui-port", 0, "port of the embedded UI (0: a free one)")
 	return cmd

@@ -32,6 +32,7 @@ type progress struct {
 	experts bool                     // whether it was said how many tokens these were calibrated on
 	worth   bool                     // whether it was said how near these are to the original
 	deaths  map[string]time.Time     // attempts after the death of a worker, since when they are displayed
+	home    bool                     // this command does the steps that need the folder
 	behind  string                   // jobs that this one waits for, after [waitingNote]
 	plot    atomic.Pointer[[]string] // lines below the bars; nil until there is a plot
 	frame   *mpb.Bar                 // shows them

@@ -33,6 +33,7 @@ type runFlags struct {
 	dry    bool
 	files  bool // it ends with files for llama.cpp unless something else is asked of it
 	quick  bool // end with the first answer
+	detach bool // hand the job over and end
 	force  bool // compress a model that fits uncompressed
 	port   int
 	uiPort int
@@ -74,6 +75,8 @@ the command starts its own.`,
 	f.StringVar(&rf.out, "out", "", "folder of the run (default: runs/ID in the data folder)")
 	f.BoolVar(&rf.resume, "resume", false, "continue the run in --out, or the same job as before")
 	f.BoolVar(&rf.quick, "quick", false, "stop at the first file, before any candidate is evaluated; --resume continues from there")
+	f.BoolVar(&rf.detach, "detach", false, "hand the job to a server that stays, print its id and end; with --store this machine is not needed any more")
+	s.teamFlags(f)
 	f.BoolVar(&rf.force, "force", false, "compress a model even if it fits into --size or --memory as it is")
 	f.BoolVar(&rf.dry, "dry-run", false, "print the job, how long it will take and the disk space it needs, and stop; weights on the hub are not downloaded")
 	f.BoolVar(&s.noCheck, "no-check", false, "do not check at the end whether the files answer as the original does; --quick and --json do not either")
@@ -83,13 +86,16 @@ the command starts its own.`,
 	s.storeFlag(f)
 	f.IntVar(&rf.port, "port", 0, "port of the embedded server (0: a free one)")
 	f.IntVar(&rf.uiPort, "ui-port", 0, "port of the embedded UI (0: a free one)")
-	briefHelp(cmd, "size", "memory", "context", "model", "text", "deployable", "target", "time", "heal", "file", "out", "resume", "quick", "dry-run", "store", "data", "json")
+	briefHelp(cmd, "size", "memory", "context", "model", "text", "deployable", "target", "time", "heal", "file", "out", "resume", "quick", "detach", "dry-run", "data", "json")
 	return cmd
 }
 
 // run starts or resumes a run and prints its front.
 func (s *session) run(ctx context.Context, flags *pflag.FlagSet, rf runFlags) error {
 	s.before = func(l *hub.Lacking) error { return s.lookAhead(flags, rf, l) }
+	if rf.detach && s.store != "" && rf.out == "" {
+		s.before = s.leaveOnHub
+	}
 	if err := s.sizePresets(ctx, flags, &rf); err != nil {
 		return err
 	}
@@ -98,6 +104,11 @@ func (s *session) run(ctx context.Context, flags *pflag.FlagSet, rf runFlags) er
 	}
 	if err := s.openStore(ctx, ""); err != nil { // whose workers decide what scores the candidates
 		return err
+	}
+	if rf.detach && !rf.dry {
+		if done, err := s.detachEarly(ctx, flags, rf); done || err != nil {
+			return rf.asTyped(err)
+		}
 	}
 	p, err := s.planGiven(ctx, flags, &rf)
 	if err != nil {
@@ -134,6 +145,11 @@ func (s *session) run(ctx context.Context, flags *pflag.FlagSet, rf runFlags) er
 	if err := p.noteModels(); err != nil {
 		return err
 	}
+	if done, _ := finished(p.folder); p.exists && !done { // workers may have gone on with it
+		if err := s.catchUp(ctx, p.folder); err != nil {
+			return err
+		}
+	}
 	if p.exists {
 		if names := evalworker.ReplacedFiles(p.folder); len(names) > 0 {
 			return fmt.Errorf("%s is not the file that the run wrote: move it away, and the same command writes it again", filepath.Join(p.folder, names[0]))
@@ -163,11 +179,14 @@ func (s *session) run(ctx context.Context, flags *pflag.FlagSet, rf runFlags) er
 	if err := s.openStore(ctx, p.folder); err != nil {
 		return err
 	}
+	if rf.detach && s.remote != nil {
+		return s.detachFolder(ctx, p, rf.quick)
+	}
 	err = s.execute(ctx, rf, runKind, p.jobLocation, p.job.Workers, jobSteps{
 		write: func() error { return p.job.Write(p.folder) },
 		start: func(b *backend) (err error) {
 			in := evalworker.RunInput(p.folder, p.id, p.job)
-			in.Attributes, in.Quick = b.attributes(ctx), rf.quick
+			in.Attributes, in.Quick, in.Store = b.attributes(ctx), rf.quick, s.storeAddress()
 			if err := noteQuick(p.folder, rf.quick); err != nil {
 				return err
 			}
@@ -177,6 +196,9 @@ func (s *session) run(ctx context.Context, flags *pflag.FlagSet, rf runFlags) er
 			return p.start(ctx, b, in)
 		},
 		print: func(b *backend, took time.Duration) error {
+			if err := s.catchUp(ctx, p.folder); err != nil { // a worker may have taken it over
+				return err
+			}
 			if f, err := front.Read(p.folder); err == nil && (p.job.OnDevice() || !rf.quick && !s.noCheck) {
 				s.timeFiles(ctx, p, f)
 			}

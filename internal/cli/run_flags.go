@@ -123,6 +123,8 @@ var (
 func (rf runFlags) asTyped(err error) error {
 	name := ""
 	switch {
+	case err == nil:
+		return nil
 	case rf.size != "":
 		name = "--size"
 	case rf.bpw != 0:

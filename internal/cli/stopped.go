@@ -15,12 +15,13 @@ const (
 	stateInterrupted = jobdir.Interrupted // by Ctrl-C
 	stateCancelled   = jobdir.Cancelled
 	stateFailed      = jobdir.Failed
-	stateKilled      = jobdir.Killed // its process ended without a word
-	stateUnfinished  = "unfinished"  // nobody knows
+	stateKilled      = jobdir.Killed   // its process ended without a word
+	stateDetached    = jobdir.Detached // it goes on in its store
+	stateUnfinished  = "unfinished"    // nobody knows
 )
 
 // standing are the states that the folder of a job tells, each by an empty file of that name.
-var standing = []string{stateInterrupted, stateCancelled, stateFailed, stateKilled}
+var standing = []string{stateInterrupted, stateCancelled, stateFailed, stateKilled, stateDetached}
 
 // stopReason returns why the job in a folder stands still, as far as the folder tells, or "".
 func stopReason(folder string) string {

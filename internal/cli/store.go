@@ -31,6 +31,9 @@ import (
 // this machine.
 const homeFile = "home"
 
+// storeCacheDir is the folder of the data folder with copies of what is in stores.
+const storeCacheDir = "store-cache"
+
 func (s *session) storeFlag(f *pflag.FlagSet) {
 	f.StringVar(&s.store, "store", s.Getenv("PARETOPRESS_STORE"), "folder, s3://BUCKET or gs://BUCKET through which machines without a shared disk work on a job (PARETOPRESS_STORE)")
 }
@@ -72,7 +75,7 @@ func (s *session) openStore(ctx context.Context, folder string) error {
 	if opened.New() {
 		s.say("store   %s was empty: machines that are to work together need the same one", opened)
 	}
-	s.remote = &remote.Config{Store: opened, Cache: filepath.Join(s.data, "store-cache", opened.ID())}
+	s.remote = &remote.Config{Store: opened, Cache: filepath.Join(s.data, storeCacheDir, opened.ID())}
 	if s.storeCache != "" {
 		if s.remote.Limit, err = jobs.ParseSize(s.storeCache); err != nil {
 			return usagef("--store-cache: %w", err)
@@ -162,14 +165,15 @@ func (s *session) keepStore(folder string) error {
 	if s.remote == nil {
 		return nil
 	}
-	name := s.store
-	if !strings.Contains(name, "://") {
-		var err error
-		if name, err = filepath.Abs(name); err != nil {
-			return err
-		}
+	return durable.Write(filepath.Join(folder, jobdir.Store), []byte(s.storeAddress()+"\n"))
+}
+
+// storeAddress returns the address of the store, which holds in any working folder; empty without one.
+func (s *session) storeAddress() string {
+	if abs, err := filepath.Abs(s.store); err == nil && s.store != "" && !strings.Contains(s.store, "://") {
+		return abs
 	}
-	return durable.Write(filepath.Join(folder, jobdir.Store), []byte(name+"\n"))
+	return s.store
 }
 
 // prepareStore notes in a job's folder where the job runs, starts the worker that the folder needs
@@ -212,13 +216,10 @@ func (s *session) startHome(b *backend) error {
 		return err
 	}
 	w, err := evalworker.NewRemote(b.client, s.options(), s.remote, home, false)
-	if err == nil {
-		err = w.Start()
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		b.workers = w
-	}
-	return err
+	return s.startWorker(b, w)
 }
 
 // renewEvery is the time between two looks whether the store of running workers is still theirs.

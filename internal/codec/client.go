@@ -19,20 +19,28 @@ import (
 // Configure has a client, and the workers that are made with it, encrypt what they send and decrypt
 // what they get. Without a key they send what they would without Configure.
 //
+// A worker answers a task with the key that its job was started with, or with none, whichever key
+// encrypts here: so all who could read the job can go on with it.
+//
 // A worker leaves alone a task that is encrypted with a key that it lacks: to begin and fail would
 // fail the job. The server gives the task to another worker once it has timed out. Unless it is
 // nil, unreadable is called with the reason each time, which wraps [ErrNoKey].
 func (k *Keys) Configure(o *client.Options, unreadable func(error)) {
 	o.DataConverter = converter.NewCodecDataConverter(converter.GetDefaultDataConverter(), k)
 	o.FailureConverter = temporal.NewDefaultFailureConverter(temporal.DefaultFailureConverterOptions{
-		DataConverter: o.DataConverter, EncodeCommonAttributes: k.Encrypt()})
+		DataConverter: o.DataConverter, EncodeCommonAttributes: len(k.all) > 0})
 	o.ConnectionOptions.DialOptions = append(o.ConnectionOptions.DialOptions, grpc.WithChainUnaryInterceptor(k.intercept(unreadable)))
 }
 
 // intercept returns an interceptor for the answers that the client's converters come too late for,
 // or never see.
 func (k *Keys) intercept(unreadable func(error)) grpc.UnaryClientInterceptor {
+	tasks := &taskKeys{keys: k}
 	return func(ctx context.Context, method string, in, out any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		in, err := tasks.answer(ctx, in)
+		if err != nil {
+			return err
+		}
 		if err := invoke(ctx, method, in, out, cc, opts...); err != nil {
 			return err
 		}
@@ -40,6 +48,7 @@ func (k *Keys) intercept(unreadable func(error)) grpc.UnaryClientInterceptor {
 		if !ok {
 			return nil
 		}
+		tasks.note(answer)
 		switch path.Base(method) {
 		case "PollWorkflowTaskQueue", "PollActivityTaskQueue", "GetWorkflowExecutionHistory":
 			// Only checked: what a workflow passes on must stay encrypted.

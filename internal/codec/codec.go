@@ -20,6 +20,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	commonpb "go.temporal.io/api/common/v1"
 	"go.temporal.io/sdk/converter"
@@ -38,16 +40,21 @@ var ErrNoKey = errors.New("no key")
 // Keys encrypt payloads with the first key and decrypt them with the one that they name. Payloads
 // that are not encrypted pass through Decode. The zero value has no key: it encrypts nothing.
 type Keys struct {
-	first string // id of the key that encrypts
+	first string // id of the key that encrypts; empty: none does
+	plain bool   // no key is one of the keys, see [Parse]
 	all   map[string]cipher.AEAD
 }
 
 var _ converter.PayloadCodec = &Keys{}
 
-// New returns keys of 32 bytes each.
+// New returns keys of 32 bytes each. A nil one stands for no key: as the first, nothing is encrypted.
 func New(keys ...[]byte) (*Keys, error) {
 	k := &Keys{all: map[string]cipher.AEAD{}}
 	for i, key := range keys {
+		if key == nil {
+			k.plain = true
+			continue
+		}
 		if len(key) != keyBytes {
 			return nil, fmt.Errorf("codec: key %d has %d bytes, want %d", i+1, len(key), keyBytes)
 		}
@@ -82,9 +89,20 @@ func identify(key []byte) string {
 // Encrypt reports whether there is a key, so that payloads are encrypted.
 func (k *Keys) Encrypt() bool { return k.first != "" }
 
+// Writes returns the id of the key that encrypts, or an empty string.
+func (k *Keys) Writes() string { return k.first }
+
+// Reads returns the ids of all keys, sorted.
+func (k *Keys) Reads() []string { return slices.Sorted(maps.Keys(k.all)) }
+
 // Encode implements [converter.PayloadCodec].
 func (k *Keys) Encode(payloads []*commonpb.Payload) ([]*commonpb.Payload, error) {
-	if !k.Encrypt() {
+	return k.encode(k.first, payloads)
+}
+
+// encode encrypts payloads with the key that has an id, or not at all without one.
+func (k *Keys) encode(id string, payloads []*commonpb.Payload) ([]*commonpb.Payload, error) {
+	if id == "" {
 		return payloads, nil
 	}
 	out := make([]*commonpb.Payload, len(payloads))
@@ -94,8 +112,8 @@ func (k *Keys) Encode(payloads []*commonpb.Payload) ([]*commonpb.Payload, error)
 			return nil, fmt.Errorf("codec: %w", err)
 		}
 		out[i] = &commonpb.Payload{
-			Metadata: map[string][]byte{converter.MetadataEncoding: []byte(encoding), keyID: []byte(k.first)},
-			Data:     k.all[k.first].Seal(nil, nil, plain, nil),
+			Metadata: map[string][]byte{converter.MetadataEncoding: []byte(encoding), keyID: []byte(id)},
+			Data:     k.all[id].Seal(nil, nil, plain, nil),
 		}
 	}
 	return out, nil
@@ -143,7 +161,7 @@ func (k *Keys) check(p *commonpb.Payload) error {
 	if !encrypted(p) || k.all[id] != nil {
 		return nil
 	}
-	return &missingKey{id, k.Encrypt()}
+	return &missingKey{id, len(k.all) > 0}
 }
 
 // missingKey is the error for a payload whose key is not here.

@@ -40,15 +40,16 @@ func FromEnvironment(getenv func(string) string) (*Keys, error) {
 }
 
 // Parse reads keys of 32 bytes each, in hexadecimal or base64, separated by commas or white space.
-// The first encrypts, the others only decrypt what was encrypted with them before. In a line, #
-// begins a comment.
+// The first encrypts, the others only decrypt what was encrypted with them before. The word
+// none stands for no key, so "none,KEY" reads a key without writing with it yet. In a line, # begins a
+// comment.
 func Parse(text string) (*Keys, error) {
 	var keys [][]byte
 	for line := range strings.Lines(text) {
 		line, _, _ = strings.Cut(line, "#")
 		for _, word := range strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(", \t\r\n", r) }) {
 			key, ok := parseKey(word)
-			if !ok {
+			if !ok && word != noKeys {
 				return nil, fmt.Errorf("key %d is not %d bytes in hexadecimal or base64, as openssl rand -hex %[2]d prints them", len(keys)+1, keyBytes)
 			}
 			keys = append(keys, key)

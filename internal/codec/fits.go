@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,10 +12,10 @@ const noKeys = "none"
 
 // IDs names the keys without giving them away, for [Keys.Fits] in another process.
 func (k *Keys) IDs() string {
-	if !k.Encrypt() {
-		return noKeys
+	ids := []string{cmp.Or(k.first, noKeys)}
+	if k.plain && k.Encrypt() {
+		ids = append(ids, noKeys)
 	}
-	ids := []string{k.first}
 	for id := range k.all {
 		if id != k.first {
 			ids = append(ids, id)
@@ -29,14 +30,12 @@ func (k *Keys) IDs() string {
 func (k *Keys) Fits(ids string) error {
 	theirs := strings.Split(ids, ",")
 	switch {
-	case ids == "" || ids == k.IDs():
+	case ids == "" || slices.Contains(theirs, cmp.Or(k.first, noKeys)) && (theirs[0] == noKeys || k.all[theirs[0]] != nil):
 		return nil
 	case ids == noKeys:
 		return fmt.Errorf("it was started without %s or %s, which are set here", Variable, FileVariable)
 	case !k.Encrypt():
 		return fmt.Errorf("it encrypts jobs: set %s or %s as it was set there (the key's id is %q)", Variable, FileVariable, theirs[0])
-	case k.all[theirs[0]] == nil || !slices.Contains(theirs, k.first):
-		return fmt.Errorf("it encrypts jobs with another key (its id is %q)", theirs[0])
 	}
-	return nil
+	return fmt.Errorf("it encrypts jobs with another key (its id is %q)", theirs[0])
 }

@@ -68,6 +68,18 @@ func TestCluster(t *testing.T) {
 	require.Equal(t, want, runJob(t, binary, t.TempDir(), cluster...))
 }
 
+// TestClusterFaults lets as many things go wrong as PARETOPRESS_FAULTS says, to jobs on such a server.
+func TestClusterFaults(t *testing.T) {
+	if !*onCluster || os.Getenv("PARETOPRESS_FAULTS") == "" {
+		t.Skip("make cluster-faults runs it")
+	}
+	address := startCluster(t, startPostgres(t))
+	register(t, address, "default")
+	faults := exec.Command("go", "test", "../../cmd/paretopress", "-count=1", "-run", "TestFaults", "-timeout", "90m", "-v")
+	faults.Env, faults.Stdout, faults.Stderr = append(os.Environ(), "PARETOPRESS_FAULTS_SERVER="+address), os.Stdout, os.Stderr
+	require.NoError(t, faults.Run())
+}
+
 // program returns a process of the program with its own data folder.
 func program(binary, data string, args ...string) *exec.Cmd {
 	cmd := exec.Command(binary, args...)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -118,4 +119,39 @@ func decode(t *testing.T, s *devserver.Server, p *commonpb.Payload) (text string
 	require.NoError(t, protojson.Unmarshal(buffer.Bytes(), &answer))
 	require.NoError(t, json.Unmarshal(answer.GetPayloads()[0].GetData(), &text))
 	return text
+}
+
+// TestKeyOfJob: workers that encrypt with one key answer a job with the key that it came with.
+func TestKeyOfJob(t *testing.T) {
+	t.Parallel()
+	theirs, other := bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 32)
+	s := start(t, devserver.Options{DataDir: t.TempDir(), UIPort: -1})
+	defer stop(t, s)
+	options := func(keys ...[]byte) client.Options {
+		k, err := codec.New(keys...)
+		require.NoError(t, err)
+		o := client.Options{HostPort: s.Address(), Logger: quiet}
+		k.Configure(&o, nil)
+		return o
+	}
+	r := newRigWith(t, options(theirs, other), &flowtest.Activities{Hook: func(_ context.Context, name string, _ any) error {
+		if name == workflows.ActivityReport {
+			return workflows.Permanent(workflows.ErrBadSpec, errors.New("a secret trouble"))
+		}
+		return nil
+	}}, "")
+	defer r.close()
+	for id, key := range map[string][]byte{"plain": nil, "other": other} {
+		c, err := client.Dial(options(key))
+		require.NoError(t, err)
+		defer c.Close()
+		run, err := workflows.Start(r.ctx, c, input(id))
+		require.NoError(t, err)
+		require.EqualError(t, workflows.Cause(run.Get(r.ctx, nil)), "a secret trouble")
+		for events := c.GetWorkflowHistory(r.ctx, id, "", false, 0); events.HasNext(); {
+			event, err := events.Next() // which fails for any payload of a key that c lacks
+			require.NoError(t, err)
+			require.False(t, key != nil && strings.Contains(event.String(), "secret trouble"), event)
+		}
+	}
 }

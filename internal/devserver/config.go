@@ -131,6 +131,7 @@ var dynamicConfig = dynamicconfig.StaticClient{
 	dynamicconfig.HistoryCacheHostLevelMaxSize.Key():                        8096,
 	dynamicconfig.XDCCacheMaxSizeBytes.Key():                                1,
 	dynamicconfig.FrontendMaxNamespaceVisibilityRPSPerInstance.Key():        100,
+	dynamicconfig.MatchingEnableFairness.Key():                              true, // between teams
 	// Each partition of a queue keeps its own order of priorities. Those to read stay four, as they
 	// were: databases of earlier versions have tasks in all.
 	dynamicconfig.MatchingNumTaskqueueWritePartitions.Key(): 1,

@@ -5,6 +5,8 @@
 // The contents of the files belong to the packages that write them.
 package jobdir
 
+import "strings"
+
 // Kind is a kind of job, or a set of kinds.
 type Kind uint8
 
@@ -28,6 +30,7 @@ const (
 	Cancelled   = "cancelled"
 	Failed      = "failed"
 	Killed      = "killed"
+	Detached    = "detached" // the run goes on in its store
 )
 
 // Names in the folder of a run.
@@ -35,6 +38,7 @@ const (
 	RunJob      = "job.yaml"          // the job with its defaults
 	Limits      = "limits.json"       // budget and time, if they were changed
 	Quick       = "quick"             // empty: the run stops at its first file
+	Journal     = "journal.json"      // how far the folder has come in its journal in the store
 	Text        = "text.txt"          // the text of a job that names none
 	TextParts   = Text + ".parts"     // the pieces of that text while the model writes it
 	Task        = "task.jsonl"        // copy of --task
@@ -93,6 +97,7 @@ const (
 	Product                    // the user ran the job for it: `jobs rm` keeps it
 	Travels                    // every step of a run on another machine needs it
 	Early                      // written with the job, before any work
+	Local                      // says something about this copy of a run alone, so its journal leaves it out
 )
 
 // entry is a row of the table.
@@ -128,7 +133,7 @@ var table = []entry{
 	{name: Scores, in: Run, traits: Replaced, files: byDigest},
 	{name: Log, in: Run, files: `[0-9]{6}\.json`},
 	{name: First, in: Run},
-	{name: Bank, in: Run, files: byDigest + `|[0-9]{6}|manifest\.json|lock`},
+	{name: Bank, in: Run, traits: Local, files: byDigest + `|[0-9]{6}|manifest\.json|lock`},
 	{name: Speed, in: Run},
 	{name: Costs, in: Run},
 	{name: Memory, in: Run, traits: Travels},
@@ -137,7 +142,9 @@ var table = []entry{
 	{name: Task, in: Run, traits: Travels},
 	{name: Imatrix, in: Run, traits: Travels},
 	{name: Text, in: Run},
-	{name: Quick, in: Run},
+	{name: Quick, in: Run, traits: Local},
+	{name: Journal, in: Run, traits: Local},
+	{name: Detached, in: Run, traits: Local},
 
 	{name: Result, in: Training, traits: Replaced},
 	{name: Delta, in: Training, traits: Replaced | Product},
@@ -159,12 +166,12 @@ var table = []entry{
 	{name: TextParts, in: Run | Subnets, files: `[0-9]{4}\.txt`},
 	{name: Prepared, in: Run | Training, traits: Travels},
 	{name: Limits, in: anyJob},
-	{name: Interrupted, in: anyJob},
-	{name: Cancelled, in: anyJob},
-	{name: Failed, in: anyJob},
-	{name: Killed, in: anyJob},
-	{name: Store, in: anyJob, traits: Early},
-	{name: Place, in: anyJob, traits: Early},
+	{name: Interrupted, in: anyJob, traits: Local},
+	{name: Cancelled, in: anyJob, traits: Local},
+	{name: Failed, in: anyJob, traits: Local},
+	{name: Killed, in: anyJob, traits: Local},
+	{name: Store, in: anyJob, traits: Early | Local},
+	{name: Place, in: anyJob, traits: Early | Local},
 	{name: ID, in: anyJob, traits: Early | Replaced},
 	{name: RunJob, in: Run, traits: Early | Replaced | Travels},
 	{name: TrainingJob, in: Training, traits: Early | Replaced},
@@ -175,6 +182,16 @@ var table = []entry{
 func (k Kind) Names(t Trait) (names []string) {
 	for _, e := range table {
 		if e.in&k != 0 && e.traits&t != 0 {
+			names = append(names, e.name)
+		}
+	}
+	return names
+}
+
+// Without returns the names at the top of the folder of a job of this kind that lack a trait.
+func (k Kind) Without(t Trait) (names []string) {
+	for _, e := range table {
+		if e.in&k != 0 && e.traits&t == 0 && !strings.ContainsAny(e.name, "/*") {
 			names = append(names, e.name)
 		}
 	}

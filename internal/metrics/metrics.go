@@ -10,14 +10,15 @@
 //	paretopress_tokens_total                     that candidates were evaluated on
 //	paretopress_levels_built_total
 //	paretopress_activities_total{activity, outcome="completed|failed|cancelled|interrupted"}
+//	paretopress_team_seconds_total{team}         that steps of jobs took here
 //	temporal_…                                   metrics of Temporal's SDK, named as its dashboards expect
 //	go_…, process_…                              memory, processor time, goroutines
 package metrics
 
 import (
 	"context"
-	"errors"
 	"net/http"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -25,7 +26,6 @@ import (
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/interceptor"
-	"go.temporal.io/sdk/temporal"
 
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -38,6 +38,7 @@ type Metrics struct {
 	tokens      prometheus.Counter
 	levels      prometheus.Counter
 	activities  *prometheus.CounterVec // by activity and outcome
+	teams       *prometheus.CounterVec
 	sdk         *series
 }
 
@@ -53,14 +54,21 @@ func New() *Metrics {
 			Name: "paretopress_levels_built_total", Help: "Levels of units built into a bank."}),
 		activities: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "paretopress_activities_total", Help: "Steps of jobs that have ended here, by how they ended."}, []string{"activity", "outcome"}),
+		teams: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "paretopress_team_seconds_total", Help: "Time that steps of jobs have taken here, by the team of the job."}, []string{"team"}),
 		sdk: newSeries(),
 	}
 	for _, result := range []string{"scored", "reused", "failed"} {
 		m.evaluations.WithLabelValues(result)
 	}
-	m.registry.MustRegister(m.evaluations, m.tokens, m.levels, m.activities, m.sdk,
+	m.registry.MustRegister(m.evaluations, m.tokens, m.levels, m.activities, m.teams, m.sdk,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
+}
+
+// Gauge adds a metric whose value is asked for whenever the metrics are served.
+func (m *Metrics) Gauge(name, help string, value func() float64) {
+	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 }
 
 // Handler serves the metrics.
@@ -90,26 +98,14 @@ type countedActivity struct {
 }
 
 func (a *countedActivity) ExecuteActivity(ctx context.Context, in *interceptor.ExecuteActivityInput) (any, error) {
+	began := time.Now()
 	out, err := a.Next.ExecuteActivity(ctx, in)
-	a.metrics.activities.WithLabelValues(activity.GetInfo(ctx).ActivityType.Name, outcome(ctx, err)).Inc()
+	a.metrics.teams.WithLabelValues(activity.GetInfo(ctx).Priority.FairnessKey).Add(time.Since(began).Seconds())
+	a.metrics.activities.WithLabelValues(activity.GetInfo(ctx).ActivityType.Name, workflows.Outcome(ctx, err)).Inc()
 	if err == nil {
 		a.metrics.count(out)
 	}
 	return out, err
-}
-
-// outcome says how an activity has ended.
-func outcome(ctx context.Context, err error) string {
-	app, ok := errors.AsType[*temporal.ApplicationError](err)
-	switch {
-	case err == nil:
-		return "completed"
-	case ok && app.Type() == workflows.ErrStopped: // the worker ends, and another one goes on
-		return "interrupted"
-	case ctx.Err() != nil:
-		return "cancelled"
-	}
-	return "failed"
 }
 
 // count counts what an activity has done, given its result.

@@ -256,8 +256,24 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 // List returns the names that begin with prefix, without it. Objects that are still being written
 // are not among them.
 func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
+	all, err := s.Entries(ctx, prefix)
+	for _, e := range all {
+		names = append(names, e.Name)
+	}
+	return names, err
+}
+
+// Entry is an object of a list.
+type Entry struct {
+	Name    string
+	Bytes   int64
+	Written time.Time // by the clock of the store
+}
+
+// Entries is [Store.List] with sizes and times.
+func (s *Store) Entries(ctx context.Context, prefix string) (list []Entry, err error) {
 	err = s.patiently(ctx, "list "+prefix, func(ctx context.Context) error {
-		names = nil
+		list = nil
 		all := s.bucket.List(&blob.ListOptions{Prefix: prefix})
 		for {
 			o, err := all.Next(ctx)
@@ -268,39 +284,45 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 				return err
 			}
 			if s.dir == "" || !unfinished.MatchString(o.Key) {
-				names = append(names, strings.TrimPrefix(o.Key, prefix))
+				list = append(list, Entry{strings.TrimPrefix(o.Key, prefix), o.Size, o.ModTime})
 			}
 		}
 	})
-	return names, err
+	return list, err
+}
+
+// Ping returns an error unless the store answers.
+func (s *Store) Ping(ctx context.Context) error {
+	_, err := s.Has(ctx, aboutName)
+	return err
 }
 
 // unfinished matches the temporary names that the blob library and package durable give a file
 // until it is whole.
 var unfinished = regexp.MustCompile(`\.[0-9a-f]+\.tmp$|(^|/)\.tmp-[^/]*$`)
 
-// Objects that are named by their own digest.
-const objects = "objects/"
+// Objects begins the names of the objects that are named by their own digest.
+const Objects = "objects/"
 
 // Add writes data as an object named by its SHA-256, and returns that.
 func (s *Store) Add(ctx context.Context, data []byte) (digest string, err error) {
 	digest = SHA256(data)
-	return digest, s.Put(ctx, objects+digest, data)
+	return digest, s.Put(ctx, Objects+digest, data)
 }
 
 // AddFile writes a file as an object named by its SHA-256, which the caller already knows.
 func (s *Store) AddFile(ctx context.Context, digest, path string) error {
-	return s.PutFile(ctx, objects+digest, path)
+	return s.PutFile(ctx, Objects+digest, path)
 }
 
 // RemoveObject removes the object with the given SHA-256. There may be none.
 func (s *Store) RemoveObject(ctx context.Context, digest string) error {
-	return s.Remove(ctx, objects+digest)
+	return s.Remove(ctx, Objects+digest)
 }
 
 // Object returns the object with the given SHA-256, which it verifies.
 func (s *Store) Object(ctx context.Context, digest string) ([]byte, error) {
-	data, err := s.Get(ctx, objects+digest)
+	data, err := s.Get(ctx, Objects+digest)
 	if err == nil && SHA256(data) != digest {
 		err = fault.Mark(fault.ErrDamaged, fmt.Errorf("store %s: object %.12s is damaged", s.name, digest))
 	}
@@ -309,10 +331,10 @@ func (s *Store) Object(ctx context.Context, digest string) ([]byte, error) {
 
 // Fetch writes the object with the given SHA-256 to a file, whole or not at all.
 func (s *Store) Fetch(ctx context.Context, digest, path string) error {
-	return s.patiently(ctx, "read "+objects+digest, func(ctx context.Context) error {
+	return s.patiently(ctx, "read "+Objects+digest, func(ctx context.Context) error {
 		return durable.WriteFrom(path, func(w io.Writer) error {
 			h := sha256.New()
-			if err := s.bucket.Download(ctx, objects+digest, io.MultiWriter(w, h), nil); err != nil {
+			if err := s.bucket.Download(ctx, Objects+digest, io.MultiWriter(w, h), nil); err != nil {
 				return err
 			}
 			if hex.EncodeToString(h.Sum(nil)) != digest {

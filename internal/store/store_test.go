@@ -58,7 +58,7 @@ func TestStore(t *testing.T) {
 			data, err = s.Object(ctx, digest)
 			require.NoError(t, err)
 			require.Equal(t, "content", string(data))
-			require.NoError(t, s.Replace(ctx, objects+digest, []byte("contend")))
+			require.NoError(t, s.Replace(ctx, Objects+digest, []byte("contend")))
 			_, err = s.Object(ctx, digest)
 			require.ErrorIs(t, err, fault.ErrDamaged)
 			require.ErrorIs(t, s.Fetch(ctx, digest, filepath.Join(t.TempDir(), "copy")), fault.ErrDamaged)

@@ -10,9 +10,14 @@ import (
 
 // RunInput is the input of workflows.Compress. The job itself is in the folder's job.yaml, which
 // the activities read; fields that repeat the job here are only displayed in the Temporal UI,
-// except Budget.
+// except Budget. A [Submission] is the input that needs no folder; it is read as a RunInput with Job.
 type RunInput struct {
-	Folder string `json:"folder"`           // absolute path of the run folder, the same on every worker
+	// Job is a whole job as YAML or JSON, for which a worker makes a folder in its store. Of the other
+	// fields only Quick, Tuning.Team and Tuning.Weight count then.
+	Job string `json:"job,omitempty"`
+	// Store is the address of the run's store, if it has one, for clients that were not told.
+	Store  string `json:"store,omitempty"`
+	Folder string `json:"folder"`           // absolute path of the run folder, the same on every worker, or one in the store: see [Hosted]
 	ID     string `json:"id"`               // the run's id, which is the workflow's id
 	Model  string `json:"model"`            // short name of the model
 	Space  string `json:"space"`            // sparsity, quant, drop
@@ -40,6 +45,13 @@ type Tuning struct {
 	Attempts    int           `json:"attempts,omitempty"`      // attempts of an activity before it counts as failed [5]
 	StepsPerRun int           `json:"steps_per_run,omitempty"` // steps before continue-as-new; 0 = when Temporal suggests it
 	Queues      Queues        `json:"queues,omitzero"`
+	// Key is the id of the key that the job is encrypted with. It has queues of its own, which only
+	// workers with that key poll.
+	Key string `json:"key,omitempty"`
+	// Team is Temporal's fairness key: while tasks of several teams wait, each gets a share in
+	// proportion to its Weight [1], however many jobs it has.
+	Team   string  `json:"team,omitempty"`
+	Weight float32 `json:"weight,omitempty"`
 }
 
 // Elsewhere reports whether machines without the job's folder do a part of it.
@@ -469,6 +481,7 @@ type Status struct {
 	Budget     int64          `json:"budget"`
 	Model      string         `json:"model,omitempty"`
 	Space      string         `json:"space,omitempty"`
+	Aside      string         `json:"aside,omitempty"` // why a worker has given a step back that no other has done since
 	Prepared   *PrepareResult `json:"prepared,omitempty"`
 	Bank       *BankResult    `json:"bank,omitempty"`      // once built
 	BankID     string         `json:"bank_flow,omitempty"` // id of the workflow that builds it, during PhaseBank

@@ -1,0 +1,71 @@
+package remote
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/store"
+)
+
+// TestReplicas lets two machines work on one journal.
+func TestReplicas(t *testing.T) {
+	ctx, dir, texts := t.Context(), t.TempDir(), t.TempDir()
+	machine := func() *Link {
+		s, err := store.Open(ctx, dir)
+		require.NoError(t, err)
+		l := &Link{config: &Config{Store: s, Cache: t.TempDir()}, close: func() {}}
+		t.Cleanup(l.Close)
+		return l
+	}
+	require.NoError(t, durable.Write(filepath.Join(texts, "a", "1.txt"), []byte("text")))
+	job := jobs.Run{Text: filepath.Join(texts, "a", "*.txt") + ",general", Bank: "/laptop/banks", Deployable: jobs.DeployableGGUF, Target: "size=2MB"}
+	job.SetDefaults()
+	name, err := machine().Submit(ctx, "id", "", job)
+	require.NoError(t, err)
+	host := func() *Replica {
+		r, err := machine().Host(ctx, name)
+		require.NoError(t, err)
+		return r
+	}
+	write := func(r *Replica, file, text string) func() error {
+		return func() error { return durable.Write(r.path(file), []byte(text)) }
+	}
+	read := func(r *Replica, file string) string {
+		require.NoError(t, r.Change(ctx, false, func() error { return nil }))
+		data, _ := os.ReadFile(r.path(file))
+		return string(data)
+	}
+	a, b := host(), host()
+	require.NoError(t, a.Change(ctx, false, write(a, "log/000000.json", "step")))
+	here, err := jobs.ReadRun(a.Folder)
+	require.NoError(t, err)
+	require.Equal(t, filepath.Join(a.config.Cache, cachedBanks), here.Bank)
+	found, _ := filepath.Glob(jobs.Texts(here.Text)[0])
+	require.Len(t, found, 1)
+	require.NotContains(t, found[0], texts)
+	require.Equal(t, 2, a.journal.next, "the paths of a machine are no change")
+
+	// a is frozen during a step, and b goes on.
+	require.ErrorIs(t, a.Change(ctx, false, func() error {
+		require.NoError(t, b.Change(ctx, false, write(b, jobdir.Front, "final")))
+		return write(a, jobdir.Front, "partial")()
+	}), ErrOvertaken)
+	require.Equal(t, "final", read(a, jobdir.Front))
+
+	require.NoError(t, a.Change(ctx, true, write(a, "builtin-2MB.gguf", "weights")))
+	require.Empty(t, read(b, "builtin-2MB.gguf"), "only who writes files fetches them")
+	require.NoError(t, b.Change(ctx, true, write(b, "heal/p/healed.json", "loser")))
+	require.Equal(t, "weights", read(b, "builtin-2MB.gguf"))
+	require.Equal(t, "loser", read(a, "heal/p/healed.json"))
+	require.NoError(t, b.Change(ctx, false, func() error { return os.Remove(b.path("heal/p/healed.json")) }))
+	require.Empty(t, read(a, "heal/p/healed.json"))
+
+	require.Error(t, a.Change(ctx, false, func() error { return os.RemoveAll(a.Folder) }))
+	require.Equal(t, "step", read(a, "log/000000.json"), "a lost folder comes back")
+}

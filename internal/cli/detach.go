@@ -1,0 +1,255 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	enumspb "go.temporal.io/api/enums/v1"
+	"go.temporal.io/api/serviceerror"
+
+	"github.com/paretopress/paretopress/internal/codec"
+
+	"github.com/spf13/pflag"
+
+	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/evalworker/inputs"
+	"github.com/paretopress/paretopress/internal/hub"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/search"
+	"github.com/paretopress/paretopress/workflows"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// A run with a store is handed to the workers by making its folder a hosted one: the workflow names its
+// journal, and any worker that stays does the steps that need the folder.
+
+// stayingServer connects to a server that goes on when this command ends.
+func (s *session) stayingServer(ctx context.Context) (*backend, error) {
+	b, err := s.connect(ctx)
+	if err == nil && b.stays() {
+		return b, nil
+	}
+	if err == nil {
+		b.close(s)
+	} else if !errors.Is(err, errNoServer) {
+		return nil, err
+	}
+	return nil, usagef("--detach needs a server that stays: start one with paretopress server%s, or name one with --address", s.dataFlag())
+}
+
+// detachEarly hands a new job with a store over, and reports whether the job is one. A model of the hub is
+// not downloaded here.
+func (s *session) detachEarly(ctx context.Context, flags *pflag.FlagSet, rf runFlags) (bool, error) {
+	if err := s.team.check(); err != nil || s.remote == nil || rf.out != "" && s.hasBegun(rf.out) {
+		return false, err
+	}
+	if rf.out != "" {
+		return false, usagef("--out: with --detach and --store the folder of a new run lies in the store; paretopress export brings its file")
+	}
+	b, err := s.stayingServer(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer b.close(s)
+	rf.files = rf.file == ""
+	job, err := s.jobForWorkers(ctx, flags, rf)
+	if err != nil {
+		return false, err
+	}
+	key, err := job.Key()
+	if err != nil {
+		return false, err
+	}
+	name := runName(job)
+	if job.Memory != "" {
+		name += "-" + job.Memory
+	}
+	id, _, err := s.known(name, key)
+	if err != nil {
+		return false, err
+	}
+	w := s.workbench()
+	defer func() { _ = w.Close() }()
+	journal, err := w.Link().Submit(ctx, id, "", job)
+	if err != nil {
+		return false, err
+	}
+	in := s.hostedInput(ctx, b, journal, id, job)
+	if folder, running, err := b.running(ctx, id); err != nil || running && folder != in.Folder {
+		return false, cmp.Or(err, usagef("%s is at work on other files or in another folder; wait for it, or end it: paretopress jobs cancel %[1]s%s", id, s.serverFlags()))
+	}
+	in.Quick = rf.quick
+	if _, err := workflows.Start(ctx, b.client, in); err != nil {
+		return false, err
+	}
+	return true, s.printDetached(ctx, b, id, in.Folder)
+}
+
+// jobForWorkers builds and checks a job that other machines will carry out, as far as that needs no
+// download.
+func (s *session) jobForWorkers(ctx context.Context, flags *pflag.FlagSet, rf runFlags) (jobs.Run, error) {
+	rf.resume = false
+	job, err := s.buildJob(ctx, flags, rf)
+	if err != nil {
+		return job, err
+	}
+	if job.SpeedCommand != "" {
+		return job, errNoCommands
+	}
+	ck, err := s.openAny(ctx, job.Model)
+	if errors.As(err, new(*undownloaded)) {
+		return job, nil
+	}
+	if err == nil {
+		_, err = inputs.CheckOn(ck, job)
+	}
+	if errors.Is(err, search.ErrUnreachable) {
+		err = usageError{err}
+	}
+	return job, err
+}
+
+// errNoCommands keeps whoever can start a workflow from running programs on the workers.
+var errNoCommands = usagef("--speed-command: a job that is handed over runs no commands on the workers")
+
+// leaveOnHub is a [session.before] that downloads no weights.
+func (s *session) leaveOnHub(l *hub.Lacking) error {
+	return s.lookAhead(nil, runFlags{dry: true}, l)
+}
+
+// detachFolder hands over a run that has a folder here.
+func (s *session) detachFolder(ctx context.Context, p plan, quick bool) error {
+	if p.job.SpeedCommand != "" {
+		return errNoCommands
+	}
+	if err := s.useJobServer(p.folder); err != nil {
+		return err
+	}
+	b, err := s.stayingServer(ctx)
+	if err != nil {
+		return err
+	}
+	defer b.close(s)
+	if p.relimited {
+		err = jobs.Limit(p.folder, p.job.Budget, p.job.Time)
+	}
+	if err = errors.Join(err, s.recordPlace(ctx, b, p.jobLocation), s.keepStore(p.folder)); err != nil {
+		return err
+	}
+	w := s.workbench()
+	defer func() { _ = w.Close() }()
+	journal, err := w.Link().Keep(ctx, p.folder)
+	if err != nil {
+		return err
+	}
+	in := s.hostedInput(ctx, b, journal, p.id, p.job)
+	in.Quick = quick
+	if _, err := workflows.StartAnew(ctx, b.client, in); err != nil {
+		return err
+	}
+	return errors.Join(markStopped(p.folder, stateDetached), s.printDetached(ctx, b, p.id, in.Folder))
+}
+
+// hostedInput returns the input of the workflow of a run whose folder is a journal in the store.
+func (s *session) hostedInput(ctx context.Context, b *backend, journal, id string, job jobs.Run) payload.RunInput {
+	in := evalworker.RunInput(payload.HostedPrefix+journal, id, job)
+	in.Store, in.Attributes, in.Tuning = s.storeAddress(), b.attributes(ctx), s.tuning()
+	in.Tuning.Queues = payload.Queues{Home: workflows.HostQueue(s.remote.Store.ID()), Pool: workflows.PoolQueue(s.remote.Store.ID())}
+	return in
+}
+
+// printDetached prints the id of a job that was handed over.
+func (s *session) printDetached(ctx context.Context, b *backend, id, folder string) error {
+	s.warnWithoutWorkers(ctx, b, payload.Hosted(folder))
+	s.say("watch   paretopress jobs watch %s%s", id, s.serverFlags())
+	s.say("file    paretopress export %s best --out .%s%s", id, s.serverFlags(), s.storeFlags())
+	if s.json {
+		return s.printJSON(map[string]string{"run": id, "folder": folder})
+	}
+	s.printf("%s\n", id)
+	return nil
+}
+
+// errNotStored means that the store does not have the folder of a run.
+var errNotStored = errors.New("the store has no folder of this run")
+
+// journalOf returns the name of the journal of a job, which the server may not know.
+func (s *session) journalOf(ctx context.Context, j workflows.Job) (string, error) {
+	if name, ok := strings.CutPrefix(j.Run.Folder, payload.HostedPrefix); ok {
+		return name, nil
+	}
+	all, err := s.remote.Journals(ctx, j.ID)
+	if err != nil || len(all) == 0 {
+		return "", cmp.Or(err, errNotStored)
+	}
+	return all[len(all)-1].Name, nil
+}
+
+// takeOver starts a run anew from its folder in the store, with the key and the team that it had.
+func (s *session) takeOver(ctx context.Context, b *backend, j workflows.Job) (in payload.RunInput, err error) {
+	journal, err := s.journalOf(ctx, j)
+	if err != nil {
+		return in, err
+	}
+	w := s.workbench()
+	defer func() { _ = w.Close() }()
+	job, err := w.Link().Job(ctx, journal)
+	if err != nil {
+		return in, err
+	}
+	if job.SpeedCommand != "" {
+		return in, errNoCommands
+	}
+	in = s.hostedInput(ctx, b, journal, j.ID, job)
+	in.Quick = j.Run.Quick && j.Status != enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED
+	in.Tuning.Team, in.Tuning.Weight = j.Run.Tuning.Team, j.Run.Tuning.Weight
+	if j.Run.Folder != "" { // the server knows it
+		in.Tuning.Key = j.Run.Tuning.Key
+	}
+	_, err = workflows.StartAnew(codec.WithKey(ctx, in.Tuning.Key), b.client, in)
+	return in, err
+}
+
+// leftFor returns how long a run has been waiting for the one machine that has its folder, or 0.
+func (b *backend) leftFor(ctx context.Context, j workflows.Job) (longest time.Duration) {
+	if j.Workflow != workflows.WorkflowCompress || j.Run.Store == "" || payload.Hosted(j.Run.Folder) {
+		return 0
+	}
+	st, err := b.status(ctx, j.ID)
+	if err != nil || !st.Waiting(time.Now()) || st.Stopping || b.cancelling(ctx, j.ID) {
+		return 0
+	}
+	for _, a := range st.Pending {
+		if a.Home && !a.Queued.IsZero() {
+			longest = max(longest, time.Since(a.Queued))
+		}
+	}
+	return longest
+}
+
+// resumeStored goes on with a run whose folder is not on this machine, unless it is at work. It reports
+// whether it has.
+func (s *session) resumeStored(ctx context.Context, b *backend, id string) (bool, error) {
+	j, err := workflows.Describe(ctx, b.client, id)
+	if j.ID = id; errors.As(err, new(*serviceerror.NotFound)) {
+		err = nil
+	}
+	if err != nil || j.Status == enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING && b.leftFor(ctx, j) == 0 || !b.stays() {
+		return false, err
+	}
+	if s.store = cmp.Or(s.store, j.Run.Store); s.store == "" {
+		return false, nil
+	}
+	if err := s.openStore(ctx, ""); err != nil {
+		return false, err
+	}
+	in, err := s.takeOver(ctx, b, j)
+	if err != nil {
+		return false, fmt.Errorf("%s: %w", id, err)
+	}
+	return true, s.printDetached(ctx, b, id, in.Folder)
+}

@@ -1,0 +1,177 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	enumspb "go.temporal.io/api/enums/v1"
+	"go.temporal.io/api/serviceerror"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/paretopress/paretopress/workflows"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// elsewhere returns the jobs that the server knows but are not among the known ones: others have started
+// them on other machines, or on another data folder. Of those that have ended it returns the hosted runs,
+// or all on a server that is shared: on the user's own, the others were removed.
+func (b *backend) elsewhere(ctx context.Context, known []string, shared bool) (rows []jobRow, err error) {
+	running, err := workflows.Jobs(ctx, b.client, b.namespace)
+	if err != nil {
+		return nil, err
+	}
+	ended, err := workflows.Ended(ctx, b.client, b.namespace)
+	if err != nil {
+		return nil, err
+	}
+	ended = slices.DeleteFunc(ended, func(j workflows.Job) bool { return !shared && filepath.IsAbs(j.Run.Folder) })
+	kinds := map[string]jobKind{workflows.WorkflowCompress: runKind, workflows.WorkflowFinetune: trainingKind, workflows.WorkflowSubnets: subnetsKind}
+	for _, j := range slices.Concat(running, ended) {
+		if slices.Contains(known, j.ID) {
+			continue
+		}
+		known = append(slices.Clip(known), j.ID)
+		in := j.Run
+		rows = append(rows, jobRow{ID: j.ID, Kind: kinds[j.Workflow].command, State: stateUnfinished, Model: in.Model, Space: in.Space, Target: in.Target,
+			Budget: in.Budget, Folder: in.Folder, Started: j.Started.Truncate(time.Second), Elsewhere: true})
+		if rows[len(rows)-1].Kind != runKind.command {
+			rows[len(rows)-1].Method = in.Method
+		}
+	}
+	var g errgroup.Group
+	g.SetLimit(16) // a job that no worker answers for takes seconds
+	for i := range rows {
+		g.Go(func() error { return b.liveRow(ctx, &rows[i]) })
+	}
+	return rows, g.Wait()
+}
+
+// endedRow adds how the last start of a job has ended, unless its folder here says so.
+func (b *backend) endedRow(ctx context.Context, j workflows.Job, row *jobRow) {
+	switch told := !row.open(); j.Status {
+	case enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED:
+		if !row.Elsewhere && row.State != stateDetached {
+			return
+		}
+		if row.State, row.Phase = stateDone, payload.PhaseDone; j.Run.Quick {
+			row.State, row.Phase = stateQuick, ""
+		}
+		var result payload.RunResult
+		if b.client.GetWorkflow(ctx, j.ID, "").Get(ctx, &result) == nil { // which needs its key
+			row.Tokens = result.Tokens
+		}
+	case enumspb.WORKFLOW_EXECUTION_STATUS_FAILED:
+		if told && row.State != stateFailed {
+			return
+		}
+		row.State = stateFailed
+		if err := b.client.GetWorkflow(ctx, j.ID, "").Get(ctx, nil); err != nil {
+			row.Why = oneLine(workflows.Cause(err))
+		}
+	case enumspb.WORKFLOW_EXECUTION_STATUS_CANCELED:
+		if !told {
+			row.State = stateCancelled
+		}
+	default:
+		if row.Elsewhere {
+			row.State = stateInterrupted
+		}
+	}
+	if row.Elsewhere || row.done() {
+		row.Ended = j.Ended.Truncate(time.Second)
+	}
+}
+
+// answerable returns an error that names the key of a job that this process cannot read.
+func (b *backend) answerable(ctx context.Context, id string) error {
+	if _, _, err := b.execution(ctx, id); errors.Is(err, errOtherKey) {
+		return err
+	}
+	return nil
+}
+
+// hostOf returns the host in the identity of a worker, PID@HOST@.
+func hostOf(identity string) string {
+	if parts := strings.Split(identity, "@"); len(parts) > 1 {
+		return parts[1]
+	}
+	return identity
+}
+
+// liveRow adds the server's information about a job.
+func (b *backend) liveRow(ctx context.Context, row *jobRow) error {
+	j, err := workflows.Describe(ctx, b.client, row.ID)
+	if errors.As(err, new(*serviceerror.NotFound)) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	row.Team = j.Run.Tuning.Team
+	if j.Status != enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING {
+		b.endedRow(ctx, j, row)
+		return nil
+	}
+	if err := b.answerable(ctx, row.ID); err != nil {
+		row.State, row.Why = errOtherKey.Error(), oneLine(err)
+		return nil
+	}
+	row.State = "running"
+	st, err := b.status(ctx, row.ID)
+	if err != nil || st.Waiting(time.Now()) { // queries are answered by workers
+		row.State = "waiting for a worker"
+		if key := j.Run.Tuning.Key; key != "" {
+			row.Why = "it needs a worker" + keyText(key)
+		}
+	}
+	if err != nil {
+		return nil
+	}
+	row.Phase = st.Phase
+	if row.Elsewhere {
+		row.Model, row.Space, row.Folder = st.Model, st.Space, st.Folder
+	}
+	for _, a := range st.Pending {
+		if a.Running && !slices.Contains(row.Workers, hostOf(a.Worker)) {
+			row.Workers = append(row.Workers, hostOf(a.Worker))
+		}
+	}
+	switch {
+	case st.Paused:
+		row.State = "paused"
+	case b.cancelling(ctx, row.ID):
+		row.State = "being cancelled"
+	case st.Aside != "" && row.Workers == nil:
+		row.State, row.Why = "waiting for a worker", st.Aside
+	case !st.Waiting(time.Now()):
+	case st.Folder == "":
+		row.Why = cmp.Or(row.Why, "a job that comes as an input needs a worker with --store")
+	case !slices.ContainsFunc(st.Pending, func(a payload.Pending) bool { return !a.Home }):
+		if row.State = "waiting for the machine with its folder"; j.Workflow == workflows.WorkflowCompress && row.Elsewhere {
+			row.Why = "a worker takes it over after some minutes, or at once after: paretopress jobs resume " + row.ID
+		}
+	}
+	if t := st.Training; t != nil {
+		row.Tokens, row.Budget = t.Learnt(row.Budget)
+		return nil
+	}
+	if st.Subnets != nil {
+		return nil
+	}
+	row.Budget = st.Budget
+	if st.Search != nil {
+		row.Tokens = st.Search.Tokens
+	}
+	return nil
+}
+
+// cancelling reports whether somebody has cancelled a job that runs.
+func (b *backend) cancelling(ctx context.Context, id string) bool {
+	d, err := b.client.DescribeWorkflowExecution(ctx, id, "")
+	return err == nil && d.GetWorkflowExtendedInfo().GetCancelRequested()
+}

@@ -1,0 +1,133 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/paretopress/paretopress/evalworker/remote"
+	"github.com/paretopress/paretopress/workflows"
+)
+
+func (s *session) storeCommand() *cobra.Command {
+	list := func(cmd *cobra.Command, _ []string) error { return s.storeList(cmd.Context()) }
+	cmd := &cobra.Command{Use: "store", Short: "List what a store holds, and remove what no job needs any more", Args: exactArgs(0, ""), RunE: list}
+	s.storeFlag(cmd.PersistentFlags())
+	age, dry := 30*24*time.Hour, false
+	prune := &cobra.Command{
+		Use: "prune [RUN...]", Short: "Remove finished jobs, and the models, banks and files that no other job needs",
+		Long: `Prune removes the folders of finished jobs from the store, with their files, and what no job that stays needs.
+Nothing goes that an unfinished job needs, be it at work, failed or cancelled. To give such a job up, name it.
+
+Give it the server too (--address), since trainings and runs of earlier versions may be at work without saying in the
+store what they need.`,
+		RunE: func(cmd *cobra.Command, args []string) error { return s.storePrune(cmd.Context(), age, args, dry) },
+	}
+	durationVar(prune.Flags(), &age, "older-than", "age from which finished jobs and unneeded objects go, such as 7d or 0s")
+	prune.Flags().BoolVar(&dry, "dry-run", false, "say what would be removed")
+	cmd.AddCommand(&cobra.Command{Use: "ls", Short: "List the jobs in the store, and its size", Args: exactArgs(0, ""), RunE: list}, prune)
+	return cmd
+}
+
+// inventory opens the store of --store and lists it.
+func (s *session) inventory(ctx context.Context) (v remote.Inventory, err error) {
+	if s.store == "" {
+		return v, usagef("--store: no store is given, and PARETOPRESS_STORE is not set")
+	}
+	if err := s.openStore(ctx, ""); err != nil {
+		return v, err
+	}
+	return s.remote.Inventory(ctx)
+}
+
+func (s *session) storeList(ctx context.Context) error {
+	v, err := s.inventory(ctx)
+	if err != nil {
+		return err
+	}
+	if s.json {
+		return s.printJSON(v)
+	}
+	var rows [][]string
+	for _, h := range v.Holders {
+		kind, state := runKind.name, stateUnfinished
+		if h.Training {
+			kind = trainingKind.name
+		}
+		if h.Done {
+			state = stateDone
+		}
+		rows = append(rows, []string{h.ID, kind, state, megabytes(h.Bytes), clock(h.Changed)})
+	}
+	if len(rows) > 0 {
+		table(s.Stdout, []string{"ID", "KIND", "STATE", ">NEEDS", "CHANGED"}, rows)
+	}
+	all, parts := int64(0), ""
+	for _, kind := range slices.Sorted(maps.Keys(v.Bytes)) {
+		all, parts = all+v.Bytes[kind], parts+", "+kind+" "+megabytes(v.Bytes[kind])
+	}
+	s.printf("%s has %s%s\n", s.remote.Store, megabytes(all), strings.Replace(parts, ",", ":", 1))
+	return nil
+}
+
+func (s *session) storePrune(ctx context.Context, age time.Duration, drop []string, dry bool) error {
+	if age < 0 {
+		return usagef("--older-than: %v is negative", age)
+	}
+	p := remote.Pruning{Before: time.Now().Add(-age), Drop: drop}
+	v, err := s.inventory(ctx)
+	if err == nil {
+		p.Running, err = s.runningJobs(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	for _, id := range drop {
+		if slices.Contains(p.Running, id) {
+			return usagef("%s is at work; end it first: paretopress jobs cancel %[1]s%s", id, s.serverFlags())
+		}
+		if !slices.ContainsFunc(v.Holders, func(h remote.Holder) bool { return h.ID == id }) {
+			return usagef("the store has no job %s; paretopress store ls lists them", id)
+		}
+	}
+	r, verb := v.Plan(p), "would remove"
+	if !dry {
+		if verb, err = "removed", s.remote.Remove(ctx, r); err != nil {
+			return err
+		}
+	}
+	if len(r.Unknown) > 0 {
+		s.say("models, banks and files stay, since the store does not say what these jobs at work need: %s", strings.Join(r.Unknown, ", "))
+	}
+	if s.json {
+		return s.printJSON(r)
+	}
+	for _, id := range r.Jobs {
+		s.printf("%s %s\n", verb, id)
+	}
+	s.printf("%s %d objects, %s\n", verb, r.Objects, megabytes(r.Bytes))
+	return nil
+}
+
+// runningJobs returns the ids of the jobs that run on the server, if there is one.
+func (s *session) runningJobs(ctx context.Context) (ids []string, err error) {
+	b, err := s.connect(ctx)
+	if errors.Is(err, errNoServer) {
+		s.say("no server is named, so only the store says which jobs are unfinished")
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer b.close(s)
+	all, err := workflows.Jobs(ctx, b.client, b.namespace)
+	for _, j := range all {
+		ids = append(ids, j.ID)
+	}
+	return ids, err
+}

@@ -1,0 +1,103 @@
+package workflows
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	enumspb "go.temporal.io/api/enums/v1"
+	workflowpb "go.temporal.io/api/workflow/v1"
+	"go.temporal.io/api/workflowservice/v1"
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/converter"
+
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// Running returns the ids of the jobs that run in a namespace, and of their parts.
+func Running(ctx context.Context, c client.Client, namespace string) ([]string, error) {
+	list, err := executions(ctx, c, namespace, "=", math.MaxInt)
+	var ids []string
+	for _, e := range list {
+		ids = append(ids, e.GetExecution().GetWorkflowId())
+	}
+	return ids, err
+}
+
+// executions lists about so many workflows of jobs, the latest first, whose status is (=) or is not (!=)
+// running.
+func executions(ctx context.Context, c client.Client, namespace, is string, most int) (all []*workflowpb.WorkflowExecutionInfo, err error) {
+	ask := &workflowservice.ListWorkflowExecutionsRequest{Namespace: namespace, PageSize: 100,
+		Query: fmt.Sprintf("ExecutionStatus %s 'Running' AND WorkflowType IN ('%s', '%s', '%s')", is, WorkflowCompress, WorkflowFinetune, WorkflowSubnets)}
+	for {
+		page, err := c.ListWorkflow(ctx, ask)
+		if err != nil {
+			return nil, fmt.Errorf("workflows: jobs of namespace %s: %w", namespace, err)
+		}
+		all, ask.NextPageToken = append(all, page.GetExecutions()...), page.GetNextPageToken()
+		if len(ask.NextPageToken) == 0 || len(all) >= most {
+			return all, nil
+		}
+	}
+}
+
+// Job is a job that a server knows.
+type Job struct {
+	ID       string
+	Workflow string // its type, such as [WorkflowCompress]
+	Started  time.Time
+	Ended    time.Time // zero while it runs
+	Status   enumspb.WorkflowExecutionStatus
+	// Run has what the job was started with, as far as its memo says and can be decrypted: folder, store,
+	// model, space, target, budget, quick, and of its tuning the key and the team.
+	Run payload.RunInput
+}
+
+// Jobs returns the jobs that run in a namespace, without their parts.
+func Jobs(ctx context.Context, c client.Client, namespace string) ([]Job, error) {
+	list, err := executions(ctx, c, namespace, "=", math.MaxInt)
+	return jobsOf(list), err
+}
+
+// mostEnded is the number of workflows that [Ended] looks at.
+const mostEnded = 100
+
+// Ended returns the jobs that have ended last in a namespace, each once, with its last end. Some may
+// have been started again.
+func Ended(ctx context.Context, c client.Client, namespace string) ([]Job, error) {
+	list, err := executions(ctx, c, namespace, "!=", mostEnded)
+	return jobsOf(list), err
+}
+
+// Describe returns the last start of the job with an id. The error is a [*serviceerror.NotFound] if
+// there was none.
+func Describe(ctx context.Context, c client.Client, id string) (Job, error) {
+	d, err := c.DescribeWorkflowExecution(ctx, id, "")
+	return jobOf(d.GetWorkflowExecutionInfo()), err
+}
+
+func jobsOf(list []*workflowpb.WorkflowExecutionInfo) (all []Job) {
+	seen := map[string]bool{}
+	for _, e := range list {
+		if j := jobOf(e); e.GetParentExecution().GetWorkflowId() == "" && !seen[j.ID] {
+			all, seen[j.ID] = append(all, j), true
+		}
+	}
+	return all
+}
+
+func jobOf(e *workflowpb.WorkflowExecutionInfo) Job {
+	j := Job{ID: e.GetExecution().GetWorkflowId(), Workflow: e.GetType().GetName(), Started: e.GetStartTime().AsTime(), Status: e.GetStatus()}
+	if e.GetCloseTime() != nil {
+		j.Ended = e.GetCloseTime().AsTime()
+	}
+	in := &j.Run
+	in.ID, in.Tuning.Key = j.ID, KeyOf(e.GetTaskQueue())
+	for name, into := range map[string]any{"folder": &in.Folder, "store": &in.Store, "model": &in.Model, "space": &in.Space, "target": &in.Target,
+		"method": &in.Method, "budget": &in.Budget, "quick": &in.Quick, "team": &in.Tuning.Team, "weight": &in.Tuning.Weight} {
+		// Other kinds of jobs and earlier versions have fewer fields.
+		_ = converter.GetDefaultDataConverter().FromPayload(e.GetMemo().GetFields()[name], into)
+	}
+	return j
+}
