@@ -45,7 +45,10 @@ func inFolder[I, O any](ctx context.Context, a *Activities, in I, do func(contex
 		return out, err
 	}
 	if !payload.Hosted(named.Folder) {
-		err = keeping(ctx, link, named.Folder, func() error { out, err = do(ctx, in, report); return err })
+		journal, err := keeping(ctx, link, named.Folder, func() error { out, err = do(ctx, in, report); return err })
+		if prepared, ok := any(&out).(*payload.PrepareResult); ok {
+			prepared.Journal = journal
+		}
 		return out, err
 	}
 	name, _, heals := strings.Cut(strings.TrimPrefix(filepath.ToSlash(named.Folder), payload.HostedPrefix), "/")
@@ -71,26 +74,30 @@ func inFolder[I, O any](ctx context.Context, a *Activities, in I, do func(contex
 		result, err := do(ctx, here, report)
 		return errors.Join(err, recode(result, &out, r.Folder, payload.HostedPrefix+name))
 	})
+	if err == nil { // the journal is the only folder, so the step counts only if the store is still there
+		err = link.Ping(ctx)
+	}
 	return out, err
 }
 
-// keeping carries out a step in a user's folder, and keeps its journal if it is a run of its own.
-func keeping(ctx context.Context, link *remote.Link, folder string, step func() error) error {
+// keeping carries out a step in a user's folder. If that is a run of its own, it keeps its journal and
+// returns the name.
+func keeping(ctx context.Context, link *remote.Link, folder string, step func() error) (journal string, err error) {
 	id, err := jobs.ReadID(folder)
 	if _, e := os.Stat(filepath.Join(folder, jobdir.RunJob)); e != nil || err != nil || strings.Contains(id, "/") {
-		return step()
+		return "", step()
 	}
 	r, err := link.Own(ctx, folder)
 	if err != nil {
-		return err
+		return "", err
 	}
 	if r != nil {
-		return r.Change(ctx, true, step)
+		return r.Name(), r.Change(ctx, true, step)
 	}
-	if err = step(); err == nil {
-		_, err = link.Keep(ctx, folder)
+	if err = step(); err != nil {
+		return "", err
 	}
-	return err
+	return link.Keep(ctx, folder)
 }
 
 // recode copies a payload through JSON. Strings that begin with old begin with now in the copy.

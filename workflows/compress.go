@@ -14,6 +14,9 @@ import (
 // resumes from what the folder holds. If it is cancelled or fails, it still derives the front from
 // the scores so far. Its input may be a [payload.Submission] too.
 func Compress(ctx workflow.Context, in payload.RunInput) (payload.RunResult, error) {
+	if in.Folder == "" && in.Job == "" {
+		return payload.RunResult{}, temporal.NewNonRetryableApplicationError(`the workflow has no input; want a job, such as {"model": "builtin", "size": "2MB"}`, ErrBadSpec, nil)
+	}
 	p := new(pipeline)
 	p.take(in)
 	ctx = withAside(ctx, &p.status.Aside)

@@ -102,7 +102,7 @@ func TestTakeOver(t *testing.T) {
 	want := undisturbed(t, job)
 	s := newSite(t, 0, rand.New(rand.NewPCG(chaos, 8)))
 	s.begin("run", job)
-	s.home.waitFor(t, filepath.Join(s.out, "journal.json")) // it goes no further without workers
+	s.home.says(t, "model   ") // it is prepared, and goes no further without workers
 	s.home.kill()
 	worker := s.on("worker", []string{"PARETOPRESS_KEY=" + testKey}, "worker", "--store", s.bucket.url, "--take-over", "1s")
 	worker.says(t, "job done")
@@ -188,4 +188,21 @@ func TestServicePage(t *testing.T) {
 	code, body = get("/healthz")
 	require.Equal(t, http.StatusOK, code)
 	require.Contains(t, body, "disk_free_bytes")
+}
+
+// TestDriveAway takes the drive of a store away during a job, which leaves an empty mount point.
+func TestDriveAway(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 0, rand.New(rand.NewPCG(chaos, 10)))
+	drive := filepath.Join(t.TempDir(), "store")
+	require.NoError(t, os.Mkdir(drive, 0o755))
+	s.bucket.url = drive
+	worker := s.work(0)
+	s.detach(smallJob)
+	worker.says(t, "step=Advance")
+	require.NoError(t, worker.Process.Signal(syscall.SIGSTOP)) // a mount point is never missing in between
+	require.NoError(t, errors.Join(os.Rename(drive, drive+".away"), os.MkdirAll(drive, 0o755), worker.Process.Signal(syscall.SIGCONT)))
+	worker.says(t, "steps aside")
+	require.NoError(t, errors.Join(os.Rename(drive, drive+".empty"), os.RemoveAll(drive), os.Rename(drive+".away", drive)))
+	s.finish(referenceFront(t))
 }

@@ -102,7 +102,7 @@ func (s *site) detach(job []string) {
 // loseFolder loses the laptop, if the store has the run by now, and lets another machine watch.
 func (s *site) loseFolder() {
 	s.home.kill()
-	if _, err := os.Stat(filepath.Join(s.out, "journal.json")); err == nil && s.id == "" {
+	if strings.Contains(s.home.err.String(), "\nmodel   ") && s.id == "" { // it is prepared
 		id, err := os.ReadFile(filepath.Join(s.out, "id"))
 		require.NoError(s.t, errors.Join(err, os.RemoveAll(s.out), os.RemoveAll(filepath.Join(s.dir, "laptop"))))
 		s.id = strings.TrimSpace(string(id))

@@ -47,9 +47,7 @@ func withPair(r *rundir.Run, p pricedPair, memory int64, reads float64) (cost fl
 		return 0, 0, err
 	}
 	if r.Job.OnDevice() {
-		clock := *r.Clock
-		clock.Cache = speed.Cache{Keys: p.keys.String(), Values: p.values.String(), Numbers: reads, Bytes: p.beside}
-		pace, fixed := clock.Pace(target.Value, r.Job.Speed)
+		pace, fixed := paceWith(r, p, target.Value, reads)
 		if c, err = r.Space.CheapestWithin(target, levels, pace); err != nil || pace.Limit > 0 && pace.Of(c) > pace.Limit {
 			return math.Inf(1), 0, err
 		}
@@ -62,6 +60,25 @@ func withPair(r *rundir.Run, p pricedPair, memory int64, reads float64) (cost fl
 		}
 	}
 	return cost, time, nil
+}
+
+// paceWith is [speed.Clock.Pace] for weights of so many bytes beside a pair.
+func paceWith(r *rundir.Run, p pricedPair, bytes, reads float64) (search.Pace, int64) {
+	clock := *r.Clock
+	clock.Cache = speed.Cache{Keys: p.keys.String(), Values: p.values.String(), Numbers: reads, Bytes: p.beside}
+	return clock.Pace(bytes, r.Job.Speed)
+}
+
+// mostSpeed returns the tokens a second of the fastest pair with the fastest weights, rounded down.
+func mostSpeed(r *rundir.Run, all []pricedPair, memory int64, reads float64) (most float64) {
+	for _, p := range all {
+		target := search.Target{Kind: search.TargetSize, Value: float64(memory - p.beside)}
+		pace, fixed := paceWith(r, p, target.Value, reads)
+		if c, err := r.Space.Fastest(target, pace.Times); err == nil && memory > p.beside {
+			most = max(most, math.Floor(1e10/float64(fixed+pace.Of(c)))/10)
+		}
+	}
+	return most
 }
 
 // cacheReads returns how many numbers of a cache of so many tokens the heads of the next token are

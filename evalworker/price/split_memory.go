@@ -89,8 +89,11 @@ func SplitMemory(ctx context.Context, h *host.Host, r *rundir.Run, report payloa
 		}
 	}
 	if best < 0 {
-		slow := fmt.Errorf("--speed %v: no mix of weights and cache within %s is as fast when half of a context of %d tokens is full; a shorter --context is faster", r.Job.Speed, r.Job.Memory, length)
-		return fault.Mark(fault.ErrJob, cmp.Or(checkMemory(holding, r.Space, r.Job, o, length, trained), slow))
+		if err := checkMemory(holding, r.Space, r.Job, o, length, trained); err != nil {
+			return fault.Mark(fault.ErrJob, err)
+		}
+		return fault.Job("--speed %v: within %s the fastest weights and cache make %v tokens a second when half of a context of %d tokens is full; a shorter --context is faster",
+			r.Job.Speed, r.Job.Memory, mostSpeed(r, all, memory, reads), length)
 	}
 	pair := all[best]
 	cache := func(p pricedPair, n int) jobs.PricedCache {

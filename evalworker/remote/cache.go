@@ -118,11 +118,14 @@ const leastRoom = 64 << 20
 // Examine returns an error if this machine cannot work for others: it cannot write its cache, or the
 // store does not answer.
 func (l *Link) Examine(ctx context.Context) error {
-	if err := durable.CheckSpace(l.config.Cache, leastRoom); err != nil {
-		return fmt.Errorf("no room on its disk: %w", err)
+	if durable.CheckSpace(l.config.Cache, leastRoom) != nil {
+		return fmt.Errorf("the disk of %s has less than %d MB free", l.config.Cache, leastRoom>>20)
 	}
 	if err := durable.Write(filepath.Join(l.config.Cache, ".examined"), nil); err != nil {
 		return err
 	}
-	return l.config.Store.Ping(ctx)
+	return l.Ping(ctx)
 }
+
+// Ping is [store.Store.Ping] for the store of a link that has one.
+func (l *Link) Ping(ctx context.Context) error { return l.config.Store.Ping(ctx) }

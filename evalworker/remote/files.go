@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/paretopress/paretopress/internal/fault"
@@ -68,12 +69,27 @@ func (m *Config) upload(ctx context.Context, path string) (string, error) {
 	return d, nil
 }
 
-// fetch copies an object to a path, unless it is there.
+// fetch copies an object to a path, unless it is there. A model that is both an input of a hosted run and
+// the model of a parcel takes its room once.
 func (m *Config) fetch(ctx context.Context, digest, path string) error {
-	if have, err := m.digest(path); err == nil && have == digest {
-		return nil
+	type fetched struct{ digest string }
+	has := func(path string) bool {
+		have, err := m.digest(path)
+		return err == nil && have == digest
 	}
-	return m.Store.Fetch(ctx, digest, path)
+	twin, known := m.files.Load(fetched{digest})
+	linked := func() bool {
+		return known && has(twin.(string)) && os.MkdirAll(filepath.Dir(path), 0o755) == nil && os.Link(twin.(string), path) == nil
+	}
+	if !has(path) && !linked() {
+		if err := m.Store.Fetch(ctx, digest, path); err != nil {
+			return err
+		}
+	}
+	if info, err := os.Stat(path); err == nil && info.Size() > largeFile {
+		m.files.Store(fetched{digest}, path)
+	}
+	return nil
 }
 
 // readParcel reads an object that another machine has described a folder in.

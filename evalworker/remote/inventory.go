@@ -19,6 +19,7 @@ import (
 // Holder is a run or a training that keeps things in a store.
 type Holder struct {
 	ID       string    `json:"id"` // of a run; a training is named by its parcel
+	Team     string    `json:"team,omitempty"`
 	Training bool      `json:"training,omitempty"`
 	Done     bool      `json:"done"`
 	Changed  time.Time `json:"changed"`
@@ -91,7 +92,7 @@ func (m *Config) runHolder(ctx context.Context, header Header) (Holder, error) {
 	if err := j.read(ctx, m, -1); err != nil {
 		return Holder{}, err
 	}
-	h := Holder{ID: j.ID, Changed: j.last, own: []string{journalsPrefix + j.Name + "/", headersPrefix + j.Name}}
+	h := Holder{ID: j.ID, Team: j.Team, Changed: j.last, own: []string{journalsPrefix + j.Name + "/", headersPrefix + j.Name}}
 	for _, in := range j.Inputs {
 		for _, part := range in.Parts {
 			for _, digest := range part.Files {

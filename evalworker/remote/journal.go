@@ -28,6 +28,8 @@ type Header struct {
 	Name   string           `json:"name"` // of the journal
 	ID     string           `json:"id"`   // of the run
 	Began  time.Time        `json:"began"`
+	Team   string           `json:"team,omitempty"` // that has handed it over, and its weight
+	Weight float32          `json:"weight,omitempty"`
 	Inputs map[string]input `json:"inputs"` // by the keys of the job that name files
 }
 
@@ -70,8 +72,8 @@ func (m *Config) readJSON(ctx context.Context, name string, into any) error {
 	return err
 }
 
-// header reads the header of a journal.
-func (m *Config) header(ctx context.Context, name string) (h Header, err error) {
+// Header reads the header of a journal.
+func (m *Config) Header(ctx context.Context, name string) (h Header, err error) {
 	if !journalName.MatchString(name) {
 		return h, fault.Job("%q is not the name of a folder in a store", name)
 	}
@@ -94,7 +96,7 @@ func (m *Config) Journals(ctx context.Context, id string) (all []Header, err err
 		return nil, err
 	}
 	for _, name := range names {
-		h, err := m.header(ctx, prefix+name)
+		h, err := m.Header(ctx, prefix+name)
 		if errors.Is(err, store.ErrNotFound) { // removed meanwhile
 			continue
 		}

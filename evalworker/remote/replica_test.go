@@ -11,6 +11,7 @@ import (
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/store"
+	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // TestReplicas lets two machines work on one journal.
@@ -26,7 +27,7 @@ func TestReplicas(t *testing.T) {
 	require.NoError(t, durable.Write(filepath.Join(texts, "a", "1.txt"), []byte("text")))
 	job := jobs.Run{Text: filepath.Join(texts, "a", "*.txt") + ",general", Bank: "/laptop/banks", Deployable: jobs.DeployableGGUF, Target: "size=2MB"}
 	job.SetDefaults()
-	name, err := machine().Submit(ctx, "id", "", job)
+	name, err := machine().Submit(ctx, "id", "", job, payload.Tuning{})
 	require.NoError(t, err)
 	host := func() *Replica {
 		r, err := machine().Host(ctx, name)

@@ -14,6 +14,7 @@ import (
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/store"
+	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // Host returns this worker's replica of a journal, with the job's models and texts.
@@ -51,7 +52,7 @@ func (l *Link) Bring(ctx context.Context, name string, inputs bool) (*Replica, e
 }
 
 func (l *Link) replica(ctx context.Context, folder, name string, inputs bool) (*Replica, error) {
-	h, err := l.config.header(ctx, name)
+	h, err := l.config.Header(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +60,13 @@ func (l *Link) replica(ctx context.Context, folder, name string, inputs bool) (*
 	r := kept.(*Replica)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.journal.Began.Equal(h.Began) { // it was removed, and the job handed over again
+	same := r.journal.Began.Equal(h.Began) // unless it was removed, and the job handed over again
+	if same && r.journal.next > 0 {        // or the last entry went into the mount point of a drive that was away
+		if same, err = l.config.Store.Has(ctx, entryName(name, r.journal.next-1)); err != nil {
+			return nil, err
+		}
+	}
+	if !same {
 		r.journal, r.have = journal{Header: h}, map[string]string{}
 		if err := os.RemoveAll(folder); err != nil {
 			return nil, err
@@ -89,7 +96,7 @@ func (l *Link) Own(ctx context.Context, folder string) (*Replica, error) {
 	if err != nil || at.ID != id || at.Store != l.config.Store.ID() || at.Next == 0 { // a copy has an id of its own
 		return nil, err
 	}
-	h, err := l.config.header(ctx, at.Name)
+	h, err := l.config.Header(ctx, at.Name)
 	if err == nil {
 		_, err = l.config.Store.Get(ctx, entryName(at.Name, at.Next-1))
 	}
@@ -139,14 +146,15 @@ func (l *Link) Keep(ctx context.Context, folder string) (name string, err error)
 		return "", err
 	}
 	if r == nil {
-		return l.begin(ctx, folder, func([]byte) string { return rand.Text() })
+		return l.begin(ctx, folder, Header{}, func([]byte) string { return rand.Text() })
 	}
 	return r.Name(), r.Change(ctx, true, func() error { return nil })
 }
 
 // Submit begins a journal for a new job with all its inputs, and returns its name. start tells it from
-// other starts with this id; without one, the same job on the same inputs has the same journal.
-func (l *Link) Submit(ctx context.Context, id, start string, job jobs.Run) (name string, err error) {
+// other starts with this id; without one, the same job on the same inputs has the same journal. Of t it
+// keeps the team.
+func (l *Link) Submit(ctx context.Context, id, start string, job jobs.Run, t payload.Tuning) (name string, err error) {
 	folder, err := os.MkdirTemp("", "paretopress-job-")
 	if err != nil {
 		return "", err
@@ -156,13 +164,13 @@ func (l *Link) Submit(ctx context.Context, id, start string, job jobs.Run) (name
 	if err = errors.Join(err, jobs.WriteID(folder, id), job.Write(folder)); err != nil {
 		return "", err
 	}
-	return l.begin(ctx, folder, func(inputs []byte) string { return start + string(key) + string(inputs) })
+	return l.begin(ctx, folder, Header{Team: t.Team, Weight: t.Weight}, func(inputs []byte) string { return start + string(key) + string(inputs) })
 }
 
 // begin begins a journal for a folder, unless it is there. start returns what tells it from others,
 // given the job's inputs.
-func (l *Link) begin(ctx context.Context, folder string, start func(inputs []byte) string) (string, error) {
-	h := Header{Began: time.Now().UTC()}
+func (l *Link) begin(ctx context.Context, folder string, h Header, start func(inputs []byte) string) (string, error) {
+	h.Began = time.Now().UTC()
 	job, err := jobs.ReadRun(folder)
 	if err == nil {
 		h.ID, err = jobs.ReadID(folder)

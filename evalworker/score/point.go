@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/front"
@@ -50,8 +51,15 @@ func (p *Point) describe(c *export.Card) {
 	if m := p.front.Shares; m != nil && p.Bytes <= m.WeightsBytes {
 		c.Notes = append(c.Notes, fmt.Sprintf("Runs within %s of memory by: `%s`", p.Run.Job.Memory, m.Start(c.Title)))
 	}
-	if p.Run.Job.OnDevice() {
-		c.Notes = append(c.Notes, fmt.Sprintf("By the speed of its types it generates %s tokens a second on the device that it was made for (%s).", p.Speed(), p.front.OtherSpeeds(p.Bytes)))
+	if d, err := p.Run.Job.DeviceTable(); err == nil && p.Run.Job.OnDevice() {
+		how := cmp.Or(d.Device, "the device that it was made for")
+		if at := slices.IndexFunc(p.front.Files, func(f front.File) bool { return f.ID == p.ID && f.Split != "" }); at >= 0 {
+			how += ", started with `" + p.front.Files[at].Split + "`"
+		}
+		if p.front.Shares != nil {
+			how += ", when half of the context is full"
+		}
+		c.Notes = append(c.Notes, fmt.Sprintf("By the speed of its types it generates %s tokens a second (%s) on %s.", p.Speed(), p.front.OtherSpeeds(p.Bytes), how))
 	}
 	c.Seed = &p.Run.Job.Seed
 	add := func(name string, bytes int64, m *front.Measured) {

@@ -157,15 +157,16 @@ func (s *session) dryRunAhead(p plan, force bool) error {
 			Memory   int64    `json:"memory_bytes"`
 			Notes    []string `json:"notes,omitempty"`
 			Unfit    string   `json:"unfit,omitempty"` // why the run would stop before the download
+			besideJob
 		}{p.id, p.folder, p.job, runCost{
 			Units: len(u.config.Matrices()), BankBytes: f.Disk, SearchTokens: p.job.Budget, SearchMACs: searchMACs(p.job, u.config), Forecast: f, Seconds: secondsOf(f),
-		}, u.Bytes, o.Memory, on.remarks, unfit})
+		}, u.Bytes, o.Memory, on.remarks, unfit, s.beside})
 	}
 	b, err := yaml.Marshal(p.job)
 	if err != nil {
 		return err
 	}
-	s.printf("# run %s in %s\n%s", p.id, p.folder, b)
+	s.printf("# run %s in %s\n%s", p.id, p.folder, string(b)+s.beside.lines())
 	s.printRemarks(on)
 	s.printf("# ahead   %s to download; then %s\n", megabytes(u.Bytes), outlookText(o))
 	if note := textNote(o.Text); note != "" {

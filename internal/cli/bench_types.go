@@ -32,8 +32,8 @@ func llamaThreads() int {
 }
 
 // deviceTable returns the speed of each type here, for the shapes of a model. The data folder keeps
-// it by device, build, threads and shape, and it is measured if that has none or again is set.
-func (s *session) deviceTable(ctx context.Context, c model.Config, threads int, again bool) (device.Table, error) {
+// it by device, build, threads and shape, and it is measured unless that has a good one.
+func (s *session) deviceTable(ctx context.Context, c model.Config, threads int, good func(device.Table) bool) (device.Table, error) {
 	watch, err := llama.NewStopwatch(ctx, s.llamaOptions(), threads)
 	if err != nil {
 		return device.Table{}, err
@@ -41,7 +41,7 @@ func (s *session) deviceTable(ctx context.Context, c model.Config, threads int, 
 	defer watch.Close()
 	t := watch.Table(c)
 	path := filepath.Join(s.data, "devices", durable.Digest(durable.EncodeJSON(t))[:16]+".json")
-	if kept, err := device.Read(path); err == nil && !again && s.data != "" {
+	if kept, err := device.Read(path); err == nil && good(kept) && s.data != "" {
 		return kept, nil
 	}
 	p := s.newProgress()
@@ -76,7 +76,7 @@ func (s *session) processorTable(ctx context.Context, c model.Config, threads in
 }
 
 // busyNote is said of a table whose measurement was disturbed.
-const busyNote = "the machine was busy while types were timed, so they may all be faster than the table says"
+const busyNote = "the machine was busy while types were timed, so their speeds are too low, and with several threads their order may be wrong"
 
 // benchTypes measures and prints the speed of each type. ref is the model whose shapes count, or empty.
 func (s *session) benchTypes(ctx context.Context, ref string, threads int) (err error) {
@@ -89,7 +89,7 @@ func (s *session) benchTypes(ctx context.Context, ref string, threads int) (err 
 		}
 		c, name = ck.Config(), ref
 	}
-	t, err := s.deviceTable(ctx, c, threads, true)
+	t, err := s.deviceTable(ctx, c, threads, func(device.Table) bool { return false })
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (s *session) benchTypes(ctx context.Context, ref string, threads int) (err 
 		add("the file, measured", bits, measured)
 	}
 	table(s.Stdout, []string{"TYPE", ">BITS/W", ">DECODE", ">PREFILL"}, rows)
-	s.printf("%s with all weights in one type, by %s on %s\n", name, t.Runtime, deviceText(t))
+	s.printf("%s with all weights in one type, by %s on %s\n", name, t.Runtime, t)
 	if dense := t.Cache[device.Dense]; dense > 0 {
 		var parts []string
 		for _, kind := range slices.SortedFunc(maps.Keys(t.Cache), func(a, b string) int { return cmp.Compare(t.Cache[a], t.Cache[b]) }) {

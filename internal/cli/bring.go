@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -51,6 +52,14 @@ func (s *session) bringRun(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	result, err := front.Read(folder)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && cmd.Name() != "front":
+		return fmt.Errorf("%s has no result yet; see: paretopress jobs show %[1]s%s", args[0], s.serverFlags())
+	case err == nil && result.Partial && result.Ended != payload.EndedQuick && cmd.Name() != "front":
+		s.say("warning %s is not done, and this is its best so far; to wait for its end: paretopress jobs watch %[1]s%s", args[0], s.serverFlags())
+		s.unfinished = true
+	}
 	args[0] = folder
 	if file, ok := s.writtenFile(cmd, args); ok {
 		_, err = s.bring(ctx, journal, false, func(name string) bool { return slices.Contains(file.Names(), name) })
@@ -93,8 +102,10 @@ func (s *session) findJournal(ctx context.Context, id string) (string, error) {
 		return "", err
 	}
 	journal, err := s.journalOf(ctx, j)
-	if errors.Is(err, errNotStored) {
+	if errors.Is(err, errNotStored) && j.Started.IsZero() {
 		return "", nil
+	} else if errors.Is(err, errNotStored) {
+		return "", fmt.Errorf("%s: %w; see paretopress jobs show %[1]s%[3]s", id, err, s.serverFlags())
 	}
 	return journal, err
 }
@@ -153,6 +164,9 @@ func (s *session) exportBrought(in evalworker.ExportInput) error {
 		return usagef("--out: %s exists; --force replaces it", out)
 	}
 	res := evalworker.ExportResult{Path: out, Format: evalworker.FormatGGUF}
+	if s.unfinished {
+		res.Notes = []string{"the run is not done"}
+	}
 	to := front.File{Path: out}.Names()
 	for i, from := range (front.File{Path: s.brought}).Names() {
 		n, err := copyWhole(from, to[i])

@@ -16,6 +16,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/remote"
+	"github.com/paretopress/paretopress/internal/store"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -24,7 +25,7 @@ import (
 type daemon struct {
 	metrics       string // address
 	format, level string // of the log
-	home          bool
+	computeOnly   bool
 	takeOver      time.Duration
 
 	workers atomic.Pointer[evalworker.Worker]
@@ -44,7 +45,7 @@ func (d *daemon) flags(cmd *cobra.Command) {
 	cmd.Annotations = map[string]string{staysAnnotation: "yes"}
 	cmd.Long += "\n\nEach flag has a variable in the environment, such as PARETOPRESS_STORE_CACHE for --store-cache."
 	f := cmd.Flags()
-	f.BoolVar(&d.home, "home", true, "with --store, also keep the folders of runs that were handed over; --home=false only computes")
+	f.BoolVar(&d.computeOnly, "compute-only", false, "with --store, leave the steps that need the folder of a run that was handed over to other workers")
 	d.takeOver = 10 * time.Minute
 	durationVar(f, &d.takeOver, "take-over", "time after which a run that waits for the machine with its folder goes on without it (0: never)")
 	f.StringVar(&d.metrics, "metrics", "", "serve /metrics for Prometheus, /healthz and /readyz at this `address`, such as 9090 (from this machine only) or 0.0.0.0:9090")
@@ -88,7 +89,7 @@ func (s *session) stay(ctx context.Context, d *daemon, run func() error) error {
 		defer pages.close()
 		err = run()
 	}
-	if errors.As(err, new(usageError)) { // for whoever has typed the command
+	if errors.As(err, new(usageError)) && d.format == "text" { // for whoever has typed the command
 		s.log = nil
 	}
 	if ctx.Err() != nil && errors.Is(context.Cause(ctx), ErrTerminated) && (errors.Is(err, errInterrupted) || isCanceled(err)) {
@@ -101,7 +102,7 @@ func (s *session) stay(ctx context.Context, d *daemon, run func() error) error {
 // service returns what the workers of b do for others.
 func (s *session) service(b *backend) evalworker.Service {
 	service := evalworker.Service{Log: s.log}
-	if s.daemon.home {
+	if !s.daemon.computeOnly {
 		base, server := *s, *b // as they are now: the loop of the command changes both
 		service.Intake = func(ctx context.Context, in payload.IntakeInput) (payload.RunInput, error) {
 			return base.intake(ctx, &server, in)
@@ -170,10 +171,11 @@ func (s *session) tendJobs(ctx context.Context, b *backend) {
 			if d.once(j.ID) {
 				s.log.Warn("this machine lacks the key of a job and leaves it alone", "job", j.ID, "key", key)
 			}
-		case d.home && d.takeOver > 0 && s.remote != nil && b.leftFor(ctx, j) >= d.takeOver:
+		case d.computeOnly || d.takeOver <= 0 || s.remote == nil:
+		case b.leftFor(ctx, &j) >= d.takeOver && payload.Hosted(j.Run.Folder): // not by its id, which an earlier run may have had
 			if _, err := s.takeOver(ctx, b, j); err == nil {
 				s.log.Info("the machine with the folder of a job is gone; the job goes on from the store", "job", j.ID)
-			} else if !errors.Is(err, errNotStored) && d.once(j.ID) {
+			} else if !errors.Is(err, store.ErrNotFound) && d.once(j.ID) { // not found: it has another store
 				s.log.Warn("a job whose machine is gone cannot be taken over", "job", j.ID, "error", oneLine(err))
 			}
 		}

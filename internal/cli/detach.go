@@ -74,19 +74,39 @@ func (s *session) detachEarly(ctx context.Context, flags *pflag.FlagSet, rf runF
 	}
 	w := s.workbench()
 	defer func() { _ = w.Close() }()
-	journal, err := w.Link().Submit(ctx, id, "", job)
+	journal, err := w.Link().Submit(ctx, id, "", job, s.tuning())
 	if err != nil {
 		return false, err
 	}
 	in := s.hostedInput(ctx, b, journal, id, job)
-	if folder, running, err := b.running(ctx, id); err != nil || running && folder != in.Folder {
-		return false, cmp.Or(err, usagef("%s is at work on other files or in another folder; wait for it, or end it: paretopress jobs cancel %[1]s%s", id, s.serverFlags()))
-	}
 	in.Quick = rf.quick
-	if _, err := workflows.Start(ctx, b.client, in); err != nil {
+	if err := s.startHosted(ctx, b, in); err != nil {
 		return false, err
 	}
 	return true, s.printDetached(ctx, b, id, in.Folder)
+}
+
+// startHosted starts a hosted run, unless it is at work or done.
+func (s *session) startHosted(ctx context.Context, b *backend, in payload.RunInput) error {
+	last, err := workflows.Describe(ctx, b.client, in.ID)
+	if err != nil && !errors.As(err, new(*serviceerror.NotFound)) {
+		return err
+	}
+	h, err := s.remote.Header(ctx, strings.TrimPrefix(in.Folder, payload.HostedPrefix))
+	switch same := last.Run.Folder == in.Folder; {
+	case err != nil:
+		return err
+	case last.Status == enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING && !same:
+		return usagef("%s is at work on other files, in another folder or with another key; wait for it, or end it: paretopress jobs cancel %[1]s%s", in.ID, s.serverFlags())
+	case last.Status == enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING:
+		s.say("this job is at work already")
+		return nil
+	case last.Status == enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED && same && h.Began.Before(last.Ended) && (in.Quick || !last.Run.Quick):
+		s.say("this job was done before (--seed N searches again)")
+		return nil
+	}
+	_, err = workflows.Start(ctx, b.client, in)
+	return err
 }
 
 // jobForWorkers builds and checks a job that other machines will carry out, as far as that needs no
@@ -206,16 +226,18 @@ func (s *session) takeOver(ctx context.Context, b *backend, j workflows.Job) (in
 	}
 	in = s.hostedInput(ctx, b, journal, j.ID, job)
 	in.Quick = j.Run.Quick && j.Status != enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED
-	in.Tuning.Team, in.Tuning.Weight = j.Run.Tuning.Team, j.Run.Tuning.Weight
-	if j.Run.Folder != "" { // the server knows it
-		in.Tuning.Key = j.Run.Tuning.Key
+	if t := j.Run.Tuning; j.Run.Folder != "" { // the server knows it
+		in.Tuning.Key, in.Tuning.Team, in.Tuning.Weight = t.Key, t.Team, t.Weight
+	} else if h, err := s.remote.Header(ctx, journal); err == nil {
+		in.Tuning.Team, in.Tuning.Weight = h.Team, h.Weight
 	}
 	_, err = workflows.StartAnew(codec.WithKey(ctx, in.Tuning.Key), b.client, in)
 	return in, err
 }
 
-// leftFor returns how long a run has been waiting for the one machine that has its folder, or 0.
-func (b *backend) leftFor(ctx context.Context, j workflows.Job) (longest time.Duration) {
+// leftFor returns how long a run has been waiting for the one machine that has its folder, or 0. If the
+// run has said where the store keeps that folder, that becomes the folder of j.
+func (b *backend) leftFor(ctx context.Context, j *workflows.Job) (longest time.Duration) {
 	if j.Workflow != workflows.WorkflowCompress || j.Run.Store == "" || payload.Hosted(j.Run.Folder) {
 		return 0
 	}
@@ -228,6 +250,9 @@ func (b *backend) leftFor(ctx context.Context, j workflows.Job) (longest time.Du
 			longest = max(longest, time.Since(a.Queued))
 		}
 	}
+	if st.Prepared != nil && st.Prepared.Journal != "" {
+		j.Run.Folder = payload.HostedPrefix + st.Prepared.Journal
+	}
 	return longest
 }
 
@@ -238,7 +263,7 @@ func (s *session) resumeStored(ctx context.Context, b *backend, id string) (bool
 	if j.ID = id; errors.As(err, new(*serviceerror.NotFound)) {
 		err = nil
 	}
-	if err != nil || j.Status == enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING && b.leftFor(ctx, j) == 0 || !b.stays() {
+	if err != nil || j.Status == enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING && b.leftFor(ctx, &j) == 0 || !b.stays() {
 		return false, err
 	}
 	if s.store = cmp.Or(s.store, j.Run.Store); s.store == "" {

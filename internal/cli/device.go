@@ -22,7 +22,7 @@ const deviceHere = "here"
 
 // settleDevice puts the times of a job's device into the job: of the file or the kind of CPU that it
 // names or, if it wants speed and names none, of this machine. The job's model must have been fetched.
-func (s *session) settleDevice(ctx context.Context, job *jobs.Run) error {
+func (s *session) settleDevice(ctx context.Context, job *jobs.Run, resume bool) error {
 	if !job.OnDevice() || device.IsLine(job.Device) {
 		return nil
 	}
@@ -32,13 +32,16 @@ func (s *session) settleDevice(ctx context.Context, job *jobs.Run) error {
 		if t, err = namedDevice(job.Device); err != nil {
 			return usagef("--device: %w", err)
 		}
-	} else if t, err = s.thisDevice(ctx, job.Model); err != nil {
+	} else if t, err = s.thisDevice(ctx, job.Model, resume); err != nil {
 		return orInterrupted(ctx, fmt.Errorf("speed is measured by llama.cpp, or comes from another machine by --device FILE: %w", err))
 	}
 	s.otherDevice = job.Device != "" && job.Device != deviceHere
-	s.say("device  %s, by %s", deviceText(t), t.Runtime)
+	s.say("device  %s, by %s", t, t.Runtime)
 	if t.Busy {
 		s.say("warning %s; paretopress bench --types --model MODEL times them again", busyNote)
+	}
+	if lacking := slices.DeleteFunc(slices.Clone(job.Types), func(kind string) bool { _, ok := t.Types[kind]; return ok }); len(lacking) > 0 {
+		s.say("warning the device has no times for %s, which count as %s", strings.Join(lacking, ", "), device.Dense)
 	}
 	job.Device = t.Line()
 	return nil
@@ -66,8 +69,9 @@ func namedDevice(name string) (device.Table, error) {
 }
 
 // thisDevice returns the speed of each type here for a model, which a dry run may not have downloaded.
-// Without llama.cpp it is the estimate for this kind of CPU, if there is one.
-func (s *session) thisDevice(ctx context.Context, ref string) (device.Table, error) {
+// Without llama.cpp it is the estimate for this kind of CPU, if there is one. Times from a busy machine
+// are measured again, unless a run that may have begun with them is to be resumed.
+func (s *session) thisDevice(ctx context.Context, ref string, resume bool) (device.Table, error) {
 	if _, err := library.Find(s.llamaFolder(), s.Getenv); err != nil && s.llamaFolder() == "" {
 		switch {
 		case cpuid.CPU.Supports(cpuid.AVX512F, cpuid.AVX512VNNI):
@@ -76,14 +80,15 @@ func (s *session) thisDevice(ctx context.Context, ref string) (device.Table, err
 			return namedDevice("avx2")
 		}
 	}
+	good := func(kept device.Table) bool { return resume || !kept.Busy }
 	if s.ahead != nil {
-		return s.deviceTable(ctx, s.ahead.config, llamaThreads(), false)
+		return s.deviceTable(ctx, s.ahead.config, llamaThreads(), good)
 	}
 	ck, err := s.openAny(ctx, ref)
 	if err != nil {
 		return device.Table{}, err
 	}
-	return s.deviceTable(ctx, ck.Config(), llamaThreads(), false)
+	return s.deviceTable(ctx, ck.Config(), llamaThreads(), good)
 }
 
 // asBegun returns a job without the default device if an earlier version has begun it so, in the data
@@ -103,15 +108,4 @@ func (s *session) asBegun(name string, job jobs.Run, out string) (jobs.Run, erro
 		return was, nil
 	}
 	return job, err
-}
-
-// deviceText names a device with its threads.
-func deviceText(t device.Table) string {
-	switch t.Threads {
-	case 0:
-		return t.Device
-	case 1:
-		return t.Device + " with 1 thread"
-	}
-	return fmt.Sprintf("%s with %d threads", t.Device, t.Threads)
 }

@@ -83,6 +83,8 @@ func TestSpeedOfCache(t *testing.T) {
 	require.NotContains(t, r.out, "-ctk")
 	r = run(types+",cache:f16=9e5", memory...)
 	require.Contains(t, r.err, "a shorter --context is faster")
+	r = run(types, "--size", "10MB", "--speed", "2e5") // the original fits, and is too slow
+	require.Contains(t, r.out, "\nmore ", r.err)
 	r = run(types+",card=1075000000,cpu:block=0/0,cpu:f16=90/1", "--size", "3MB")
 	require.Regexp(t, `llama-server -m \S+ -ngl \d\n`, r.out, r.err)
 }

@@ -59,13 +59,14 @@ func (s *session) dryRun(ctx context.Context, p plan, quick, force bool) error {
 			Cost   runCost  `json:"cost"`
 			Notes  []string `json:"notes,omitempty"`
 			Unfit  string   `json:"unfit,omitempty"` // why the run would stop before any work
-		}{p.id, p.folder, p.job, cost, on.remarks, unfit})
+			besideJob
+		}{p.id, p.folder, p.job, cost, on.remarks, unfit, s.beside})
 	}
 	b, err := yaml.Marshal(p.job)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Stdout, "# run %s in %s\n%s", p.id, p.folder, b)
+	fmt.Fprintf(s.Stdout, "# run %s in %s\n%s", p.id, p.folder, string(b)+s.beside.lines())
 	s.printRemarks(on)
 	if unfit != "" {
 		s.printf("# stops   %s\n", unfit)
@@ -89,6 +90,22 @@ func (s *session) dryRun(ctx context.Context, p plan, quick, force bool) error {
 		fmt.Fprintln(s.Stdout)
 	}
 	return nil
+}
+
+// besideJob is what a submission says beside its job. A dry run prints it, so that its output is one.
+type besideJob struct {
+	Quick  bool    `json:"quick,omitempty" yaml:"quick,omitempty"`
+	Team   string  `json:"team,omitempty" yaml:"team,omitempty"`
+	Weight float32 `json:"weight,omitempty" yaml:"weight,omitempty"`
+}
+
+// lines returns it as lines of a job's file.
+func (b besideJob) lines() string {
+	data, err := yaml.Marshal(b)
+	if err != nil || b == (besideJob{}) {
+		return ""
+	}
+	return string(data)
 }
 
 // printRemarks prints remarks as comments of a job.

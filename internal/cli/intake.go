@@ -36,7 +36,7 @@ func (s session) intake(ctx context.Context, b *backend, ask payload.IntakeInput
 	}
 	w := s.workbench()
 	defer func() { _ = w.Close() }()
-	journal, err := w.Link().Submit(ctx, ask.ID, ask.Start, job)
+	journal, err := w.Link().Submit(ctx, ask.ID, ask.Start, job, s.tuning())
 	if err != nil {
 		return in, err
 	}

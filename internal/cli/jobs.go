@@ -232,7 +232,10 @@ func (s *session) jobShow(ctx context.Context, b *backend, id string) error {
 	}
 	s.printStatus(b, id, st)
 	if why != "" {
-		s.printf("failed  %s\nagain   %s\n", why, s.resumeCommand(id))
+		s.printf("failed  %s\n", why)
+	}
+	if why != "" && st.Folder != "" { // a submission that was refused has none
+		s.printf("again   %s\n", s.resumeCommand(id))
 	}
 	return nil
 }

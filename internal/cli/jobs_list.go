@@ -114,6 +114,9 @@ func (s *session) jobsList(ctx context.Context) error {
 	}
 	if len(rows) == 0 {
 		s.say("no runs or trainings in %s yet; start one with: paretopress run", s.runsDir())
+		if s.store != "" {
+			s.say("the store may have runs that the server does not know: paretopress store ls%s lists them, and jobs resume goes on with one", s.storeFlags())
+		}
 		return nil
 	}
 	slices.SortStableFunc(rows, func(a, b jobRow) int { return a.Started.Compare(b.Started) })

@@ -151,8 +151,10 @@ func (b *backend) liveRow(ctx context.Context, row *jobRow) error {
 	case !st.Waiting(time.Now()):
 	case st.Folder == "":
 		row.Why = cmp.Or(row.Why, "a job that comes as an input needs a worker with --store")
+	case payload.Hosted(st.Folder) && !slices.ContainsFunc(st.Pending, func(a payload.Pending) bool { return workflows.InPool(a.Activity) }):
+		row.Why = "it needs a worker with its store and without --compute-only" + keyText(j.Run.Tuning.Key)
 	case !slices.ContainsFunc(st.Pending, func(a payload.Pending) bool { return !a.Home }):
-		if row.State = "waiting for the machine with its folder"; j.Workflow == workflows.WorkflowCompress && row.Elsewhere {
+		if row.State = "waiting for the machine with its folder"; st.Prepared != nil && st.Prepared.Journal != "" && row.Elsewhere {
 			row.Why = "a worker takes it over after some minutes, or at once after: paretopress jobs resume " + row.ID
 		}
 	}

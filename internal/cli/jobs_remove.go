@@ -69,6 +69,9 @@ func (k jobKind) removeFiles(folder string, all bool) error {
 // removeJob removes what a job has written, and its folder if nothing else is in it.
 func (s *session) removeJob(ctx context.Context, name string, all bool) error {
 	folder, err := s.findJob(name, "run")
+	if err != nil && (s.external() || s.store != "") {
+		return usagef("%s has no folder on this machine; paretopress store prune %[1]s removes one in a store, and the server lists a job until its namespace's retention is over", name)
+	}
 	if err != nil {
 		return err
 	}

@@ -105,6 +105,7 @@ func (s *session) run(ctx context.Context, flags *pflag.FlagSet, rf runFlags) er
 	if err := s.openStore(ctx, ""); err != nil { // whose workers decide what scores the candidates
 		return err
 	}
+	s.beside = besideJob{rf.quick, s.tuning().Team, s.tuning().Weight}
 	if rf.detach && !rf.dry {
 		if done, err := s.detachEarly(ctx, flags, rf); done || err != nil {
 			return rf.asTyped(err)
@@ -253,7 +254,7 @@ func (s *session) quickResult(p plan) bool {
 		return s.printJSON(r.single(p.job)) == nil
 	}
 	s.printEnd(p, front)
-	if largest(front, p.job) {
+	if largest(front, p.job) && !p.job.OnDevice() { // where a smaller mix may be a faster one
 		s.printf("note    every matrix has the largest type of --types: a search would find nothing better\n")
 	} else {
 		s.printf("more    paretopress run --resume --out %s%s  # measures it and goes on to a better one\n", jobs.ShellWord(p.folder), s.dataFlag())

@@ -57,6 +57,9 @@ func (s *session) printSpeed(job jobs.Run, f front.Front, file front.File, m fro
 		}
 		text += " (" + f.OtherSpeeds(m.Bytes) + ")"
 	}
+	if file.Split != "" {
+		text += ", with " + file.Split
+	}
 	if text != "" {
 		s.printf("speed   %s\n", text)
 	}

@@ -43,7 +43,7 @@ func checkSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on 
 		}
 		on.files += min(size, largest)
 	}
-	on.fit(sizes, whole)
+	on.fit(job, sizes, whole)
 	return on
 }
 
@@ -53,7 +53,7 @@ func (l *sizeCheck) note(format string, args ...any) {
 
 // fit says which sizes have room for a model as it is, which takes whole bytes. Where all have,
 // there is nothing to compress.
-func (l *sizeCheck) fit(sizes []jobs.File, whole int64) {
+func (l *sizeCheck) fit(job jobs.Run, sizes []jobs.File, whole int64) {
 	room := 0
 	for _, f := range sizes {
 		if size, err := search.ParseSize(f.Size); err == nil && whole <= size {
@@ -61,7 +61,7 @@ func (l *sizeCheck) fit(sizes []jobs.File, whole int64) {
 			room++
 		}
 	}
-	if room > 0 && room == len(sizes) {
+	if room > 0 && room == len(sizes) && job.Speed == 0 { // which fewer bits may give
 		l.pointless = errPointless
 	}
 }
@@ -74,7 +74,7 @@ func (l *sizeCheck) fitMemory(job jobs.Run, ck *model.Checkpoint) {
 		return
 	}
 	whole, err := price.MemoryAt(ck, &jobs.Cache{Context: job.ContextTokens(ck.Config().MaxPositions), Keys: "f16", Values: "f16"})
-	if err == nil && whole.Total() <= memory {
+	if err == nil && whole.Total() <= memory && job.Speed == 0 {
 		l.note("fits    the model takes %s of memory as it is, with a cache in f16, and fits into %s uncompressed", megabytes(whole.Total()), job.Memory)
 		l.pointless = errPointless
 	}
@@ -101,7 +101,7 @@ func bitsOfType(t packed.GGMLType) float64 { return bitsOf(t.Bytes(1, 256), 256)
 // bytes or, if the cache has some of them, more. It also refuses sizes that no type reaches.
 func fitsAhead(job jobs.Run, c model.Config, bytes int64) (on sizeCheck) {
 	if job.Memory == "" { // which is shared out by what the weights say
-		on.fit(job.Files(), max(bytes, 2*c.Parameters()))
+		on.fit(job, job.Files(), max(bytes, 2*c.Parameters()))
 	}
 	if job.Space != jobs.SpaceQuant || job.Deployable != jobs.DeployableGGUF {
 		return on

@@ -228,10 +228,11 @@ const renewEvery = 10 * time.Second
 // renewStore starts the workers of b anew if somebody has emptied their store: what they believe to
 // be there is gone, and it may have another id, under which jobs look for workers.
 func (s *session) renewStore(ctx context.Context, b *backend, slots, threads int) error {
-	if !s.emptied(ctx, b) {
+	// A store that nobody has begun anew may be a drive that is away, for which the workers step aside.
+	if !s.emptied(ctx, b) || s.remote.Store.Ping(ctx) != nil {
 		return nil
 	}
-	s.say("the store was emptied: the workers start anew")
+	s.say("the store was emptied or pruned: the workers start anew")
 	if err := s.reopenStore(ctx, b); err != nil {
 		return err
 	}

@@ -62,10 +62,10 @@ func (s *session) storeList(ctx context.Context) error {
 		if h.Done {
 			state = stateDone
 		}
-		rows = append(rows, []string{h.ID, kind, state, megabytes(h.Bytes), clock(h.Changed)})
+		rows = append(rows, []string{h.ID, kind, state, megabytes(h.Bytes), clock(h.Changed), h.Team})
 	}
 	if len(rows) > 0 {
-		table(s.Stdout, []string{"ID", "KIND", "STATE", ">NEEDS", "CHANGED"}, rows)
+		table(s.Stdout, []string{"ID", "KIND", "STATE", ">NEEDS", "CHANGED", "TEAM"}, rows)
 	}
 	all, parts := int64(0), ""
 	for _, kind := range slices.Sorted(maps.Keys(v.Bytes)) {

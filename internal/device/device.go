@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/paretopress/paretopress/internal/plaintext"
 	"github.com/paretopress/paretopress/objective"
 )
 
@@ -61,6 +62,17 @@ type Rate struct {
 	Prefill float64 `json:"prefill"`
 }
 
+// String names the device with its threads.
+func (t Table) String() string {
+	switch t.Threads {
+	case 0:
+		return t.Device
+	case 1:
+		return t.Device + " with 1 thread"
+	}
+	return fmt.Sprintf("%s with %d threads", t.Device, t.Threads)
+}
+
 // Dense is the type whose time stands for all types that a table lacks.
 const Dense = "f16"
 
@@ -92,7 +104,10 @@ func Read(name string) (t Table, err error) {
 	if err != nil {
 		return t, err
 	}
-	if err = json.Unmarshal(data, &t); err != nil || t.Types == nil {
+	if data, err = plaintext.Decode(data); err == nil { // PowerShell writes UTF-16
+		err = json.Unmarshal(data, &t)
+	}
+	if err != nil || t.Types == nil {
 		return t, fmt.Errorf("%s is not what paretopress bench --types --json prints", name)
 	}
 	if t.Version != Version {
@@ -126,7 +141,7 @@ func (t Table) check() error {
 	case t.CPU == nil && t.CardBytes == 0:
 		return nil
 	case t.CPU == nil || t.CardBytes <= 0 || t.CPU.CPU != nil:
-		return errors.New("a card needs its memory and the times of the processor")
+		return errors.New("a card needs both its memory, card_bytes, and the table of the processor, cpu")
 	}
 	return t.CPU.check()
 }

@@ -64,7 +64,7 @@ func TestBadTables(t *testing.T) {
 }
 
 func TestCardAndCache(t *testing.T) {
-	const line = "block=1/1,f16=2/1,cache:f16=100,cache:q4_0=300,card=8000000000,cpu:block=9/9,cpu:f16=60/9"
+	const line = "block=1/1,f16=2/1,cache:f16=100,cache:q4_0=300,card=8000000000,cpu:block=9/9,cpu:f16=60/9,name=a_card"
 	table, err := ParseLine(line)
 	if err != nil || table.Line() != line || table.CPU.Types[Dense].Decode != 60 {
 		t.Fatalf("%q, %v", table.Line(), err)

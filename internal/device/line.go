@@ -3,6 +3,7 @@ package device
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 const (
 	blockKey    = "block"
 	cardKey     = "card"
+	nameKey     = "name"
 	cachePrefix = "cache:"
 	cpuPrefix   = "cpu:"
 )
@@ -24,8 +26,14 @@ func (t Table) Line() string {
 	if t.CPU != nil {
 		entries = slices.Concat(entries, []string{fmt.Sprint(cardKey, "=", t.CardBytes)}, t.CPU.entries(cpuPrefix))
 	}
+	if t.Device != "" {
+		entries = append(entries, nameKey+"="+notInName.ReplaceAllString(t.String(), "_"))
+	}
 	return strings.Join(entries, ",")
 }
+
+// notInName matches what the name of a device does not keep in a line, which is one word for a shell.
+var notInName = regexp.MustCompile(`[^A-Za-z0-9.+-]+`)
 
 func (t Table) entries(prefix string) []string {
 	number := func(x float64) string { return strings.ReplaceAll(fmt.Sprintf("%.4g", x), "e+0", "e") }
@@ -71,6 +79,10 @@ func (t *Table) set(entry string) bool {
 	if kind, ok := strings.CutPrefix(name, cachePrefix); ok {
 		t.Cache[kind], err = strconv.ParseFloat(value, 64)
 		return err == nil
+	}
+	if name == nameKey {
+		t.Device = strings.ReplaceAll(value, "_", " ")
+		return true
 	}
 	if name == cardKey {
 		t.CardBytes, err = strconv.ParseInt(value, 10, 64)

@@ -73,13 +73,12 @@ func (j *jobs) ExecuteWorkflow(ctx workflow.Context, in *interceptor.ExecuteWork
 		log.Info("job begun", "workflow", info.WorkflowType.Name)
 	}
 	out, err := j.Next.ExecuteWorkflow(ctx, in)
-	switch {
-	case workflow.IsReplaying(ctx) || workflow.IsContinueAsNewError(err):
-	case err == nil:
+	switch workflows.JobOutcome(ctx, err) {
+	case "completed":
 		log.Info("job done")
-	case ctx.Err() != nil:
+	case "cancelled":
 		log.Info("job cancelled")
-	default:
+	case "failed":
 		log.Error("job failed", "error", workflows.Cause(err).Error())
 	}
 	return out, err

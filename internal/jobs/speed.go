@@ -27,10 +27,10 @@ func (j Run) validateSpeed() error {
 		flag = "--device"
 	}
 	switch wanted := j.Speed != 0 || j.Device != "" && j.Device != DeviceNone; {
-	case (j.Device == DeviceAny || j.Device == DeviceNone) && (j.Speed != 0 || j.Timed() && j.ByTypes()):
-		return fmt.Errorf("--device: %s has no speed; leave it out for this machine", j.Device)
 	case !(j.Speed >= 0 && j.Speed < 1e9):
 		return fmt.Errorf("--speed: %v, want a number of tokens a second", j.Speed)
+	case (j.Device == DeviceAny || j.Device == DeviceNone) && (j.Speed != 0 || j.Timed() && j.ByTypes()):
+		return fmt.Errorf("--device: %s has no speed; leave it out for this machine", j.Device)
 	case wanted && !j.ByTypes():
 		return fmt.Errorf("%s is for GGUF files of --space %s", flag, SpaceQuant)
 	case wanted && j.Method != MethodGuided:

@@ -68,7 +68,7 @@ var arrows = map[string][]string{
 	"internal/builtin":                 {},
 	"internal/builtin/gen":             {"internal/builtin"},
 	"bench/builtinmodel":               {"engine", "model", "model/tokenizer", "sparseft", "internal/builtin", "internal/safetensors", "internal/durable", "internal/float16"},
-	"internal/device":                  {"objective"},
+	"internal/device":                  {"internal/plaintext", "objective"},
 	"internal/exact":                   {},
 	"internal/plaintext":               {},
 	"internal/ordered":                 {},

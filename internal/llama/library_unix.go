@@ -2,7 +2,12 @@
 
 package llama
 
-import "github.com/ebitengine/purego"
+import (
+	"syscall"
+	"time"
+
+	"github.com/ebitengine/purego"
+)
 
 // load loads a library. Those that need it find its functions.
 func load(path string) (uintptr, error) {
@@ -16,4 +21,13 @@ func symbol(lib uintptr, name string) uintptr {
 		return 0
 	}
 	return at
+}
+
+// processorTime returns the time that the threads of this process have spent on a processor.
+func processorTime() time.Duration {
+	var u syscall.Rusage
+	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
+		return 0
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

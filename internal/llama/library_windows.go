@@ -2,7 +2,11 @@
 
 package llama
 
-import "golang.org/x/sys/windows"
+import (
+	"time"
+
+	"golang.org/x/sys/windows"
+)
 
 // load loads a library, and those that it needs from its own folder.
 func load(path string) (uintptr, error) {
@@ -18,3 +22,6 @@ func symbol(lib uintptr, name string) uintptr {
 	}
 	return at
 }
+
+// processorTime returns 0: Windows counts it in ticks that are longer than a token.
+func processorTime() time.Duration { return 0 }

@@ -21,17 +21,17 @@ func (s *Server) Aside(room int, number *int) error {
 
 // Time adds tokens to the text of a model that was set aside, and returns how long it took until the
 // logits of the last one were there.
-func (s *Server) Time(a TimeArgs, took *time.Duration) error {
+func (s *Server) Time(a TimeArgs, took *Took) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if a.Model < 0 || a.Model >= len(s.aside) {
 		return fmt.Errorf("no model %d was set aside", a.Model)
 	}
-	m, began := s.aside[a.Model], time.Now()
+	m, used, began := s.aside[a.Model], processorTime(), time.Now()
 	err := m.decode([]Addition{{At: a.At, Tokens: make([]int32, a.Tokens)}}, false, nil)
 	if err == nil {
 		_, err = m.logitsAt(a.Tokens - 1)
 	}
-	*took = time.Since(began)
+	*took = Took{Wall: time.Since(began), Processor: processorTime() - used}
 	return err
 }

@@ -10,6 +10,7 @@
 //	paretopress_tokens_total                     that candidates were evaluated on
 //	paretopress_levels_built_total
 //	paretopress_activities_total{activity, outcome="completed|failed|cancelled|interrupted"}
+//	paretopress_jobs_total{outcome="completed|failed|cancelled"}
 //	paretopress_team_seconds_total{team}         that steps of jobs took here
 //	temporal_…                                   metrics of Temporal's SDK, named as its dashboards expect
 //	go_…, process_…                              memory, processor time, goroutines
@@ -26,6 +27,7 @@ import (
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/interceptor"
+	"go.temporal.io/sdk/workflow"
 
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -38,6 +40,7 @@ type Metrics struct {
 	tokens      prometheus.Counter
 	levels      prometheus.Counter
 	activities  *prometheus.CounterVec // by activity and outcome
+	jobs        *prometheus.CounterVec // by outcome
 	teams       *prometheus.CounterVec
 	sdk         *series
 }
@@ -56,12 +59,17 @@ func New() *Metrics {
 			Name: "paretopress_activities_total", Help: "Steps of jobs that have ended here, by how they ended."}, []string{"activity", "outcome"}),
 		teams: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "paretopress_team_seconds_total", Help: "Time that steps of jobs have taken here, by the team of the job."}, []string{"team"}),
+		jobs: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "paretopress_jobs_total", Help: "Jobs whose end this worker has decided, by how they ended."}, []string{"outcome"}),
 		sdk: newSeries(),
 	}
 	for _, result := range []string{"scored", "reused", "failed"} {
 		m.evaluations.WithLabelValues(result)
 	}
-	m.registry.MustRegister(m.evaluations, m.tokens, m.levels, m.activities, m.teams, m.sdk,
+	for _, outcome := range []string{"completed", "failed", "cancelled"} { // an alarm misses a series that begins at 1
+		m.jobs.WithLabelValues(outcome)
+	}
+	m.registry.MustRegister(m.jobs, m.evaluations, m.tokens, m.levels, m.activities, m.teams, m.sdk,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
@@ -90,6 +98,23 @@ type counter struct {
 
 func (c *counter) InterceptActivity(_ context.Context, next interceptor.ActivityInboundInterceptor) interceptor.ActivityInboundInterceptor {
 	return &countedActivity{interceptor.ActivityInboundInterceptorBase{Next: next}, c.metrics}
+}
+
+func (c *counter) InterceptWorkflow(_ workflow.Context, next interceptor.WorkflowInboundInterceptor) interceptor.WorkflowInboundInterceptor {
+	return &countedJob{interceptor.WorkflowInboundInterceptorBase{Next: next}, c.metrics}
+}
+
+type countedJob struct {
+	interceptor.WorkflowInboundInterceptorBase
+	metrics *Metrics
+}
+
+func (j *countedJob) ExecuteWorkflow(ctx workflow.Context, in *interceptor.ExecuteWorkflowInput) (any, error) {
+	out, err := j.Next.ExecuteWorkflow(ctx, in)
+	if outcome := workflows.JobOutcome(ctx, err); outcome != "" {
+		j.metrics.jobs.WithLabelValues(outcome).Inc()
+	}
+	return out, err
 }
 
 type countedActivity struct {

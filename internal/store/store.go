@@ -291,9 +291,12 @@ func (s *Store) Entries(ctx context.Context, prefix string) (list []Entry, err e
 	return list, err
 }
 
-// Ping returns an error unless the store answers.
+// Ping returns an error unless the store answers and is marked as one.
 func (s *Store) Ping(ctx context.Context) error {
-	_, err := s.Has(ctx, aboutName)
+	marked, err := s.Has(ctx, aboutName)
+	if err == nil && !marked {
+		return fault.Mark(ErrUnavailable, fmt.Errorf("store %s is empty; is its drive mounted? If it was emptied on purpose, any command with --store begins it anew", s.name))
+	}
 	return err
 }
 

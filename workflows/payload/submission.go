@@ -43,12 +43,17 @@ func (in *RunInput) UnmarshalJSON(data []byte) error {
 		return json.Unmarshal(data, (*fields)(in))
 	}
 	var beside struct {
-		Quick  bool    `json:"quick"`
-		Team   string  `json:"team"`
-		Weight float32 `json:"weight"`
-		Tuning Tuning  `json:"tuning"`
+		Job    json.RawMessage `json:"job"`
+		Quick  bool            `json:"quick"`
+		Team   string          `json:"team"`
+		Weight float32         `json:"weight"`
+		Tuning Tuning          `json:"tuning"`
 	}
-	if err := json.Unmarshal(data, &beside); err != nil {
+	d := json.NewDecoder(bytes.NewReader(data))
+	if has.Folder == nil { // otherwise a program has written it, with more fields
+		d.DisallowUnknownFields()
+	}
+	if err := d.Decode(&beside); err != nil {
 		return err
 	}
 	in.Quick, in.Tuning = beside.Quick, beside.Tuning

@@ -8,6 +8,7 @@ import (
 )
 
 func TestInputs(t *testing.T) {
+	require.ErrorContains(t, json.Unmarshal([]byte(`{"job": {}, "taem": "red"}`), new(RunInput)), "taem")
 	typed, err := json.Marshal(Submission{Job: map[string]any{"size": "2MB"}, Quick: true, Team: "red", Weight: 2})
 	require.NoError(t, err)
 	for data, want := range map[string]RunInput{

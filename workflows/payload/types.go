@@ -109,7 +109,8 @@ type PrepareResult struct {
 	ModelDigest string `json:"model_digest"`
 	BankID      string `json:"bank_id,omitempty"` // digest of the bank's inputs; part of the id of the BuildBank workflow
 	BankDir     string `json:"bank_dir,omitempty"`
-	Blocks      int    `json:"blocks"` // transformer blocks of the model
+	Journal     string `json:"journal,omitempty"` // name under which the store keeps the folder of a run that is not hosted
+	Blocks      int    `json:"blocks"`            // transformer blocks of the model
 	// Ranges are the block ranges [from,to) whose levels are missing, one BuildLevels each; empty
 	// if no bank is needed or it is complete.
 	Ranges [][2]int `json:"ranges,omitempty"`

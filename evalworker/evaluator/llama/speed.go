@@ -31,12 +31,15 @@ type probeLimit struct {
 const probeBytes = 16
 
 // A Stopwatch times llama.cpp on the device that it would use. It must be closed.
-type Stopwatch struct{ runtime *fileRuntime }
+type Stopwatch struct {
+	runtime *fileRuntime
+	took    llama.Took // all that it has timed
+}
 
 // NewStopwatch starts llama.cpp with so many threads. It fails if there are no libraries that fit.
 func NewStopwatch(ctx context.Context, o Options, threads int) (*Stopwatch, error) {
 	r, err := newRuntime(ctx, o, threads)
-	return &Stopwatch{r}, err
+	return &Stopwatch{runtime: r}, err
 }
 
 // Close ends llama.cpp.

@@ -28,6 +28,9 @@ const (
 // lower one.
 const steady = 1.25
 
+// leastShare is the share of the time that undisturbed threads are on a processor.
+const leastShare = 0.75
+
 // turn is a model that is timed.
 type turn struct {
 	depth  int         // tokens that it reads beforehand, in place of prompts
@@ -50,10 +53,11 @@ func (s *Stopwatch) enter(ctx context.Context, t *turn) error {
 
 // add adds tokens to a model's text and returns the nanoseconds of each.
 func (s *Stopwatch) add(ctx context.Context, t *turn, tokens int) (float64, error) {
-	var took time.Duration
+	var took llama.Took
 	err := s.runtime.child.Call(ctx, llama.MethodTime, llama.TimeArgs{Model: t.model, At: t.length, Tokens: tokens}, &took)
 	t.length += tokens
-	return float64(max(1, took)) / float64(tokens), err
+	s.took = llama.Took{Wall: s.took.Wall + took.Wall, Processor: s.took.Processor + took.Processor}
+	return float64(max(1, took.Wall)) / float64(tokens), err
 }
 
 // inTurns times models that have been entered, and reports whether the machine was busy.
@@ -85,7 +89,9 @@ func (s *Stopwatch) inTurns(ctx context.Context, turns []*turn, progress func(ro
 			t.time.Prefill = min(t.time.Prefill, each)
 		}
 	}
-	return busy, nil
+	// Other programs that never pause slow all rounds alike, but take the processors from the threads.
+	share := float64(s.took.Processor) / float64(s.took.Wall) / float64(s.runtime.threads)
+	return busy || !s.runtime.device.GPU && share > 0 && share < leastShare, nil
 }
 
 // undisturbed returns the time of each model from its times by round: its median share of a round, of
