@@ -89,8 +89,8 @@ func (w *Workbench) WriteFiles(ctx context.Context, in payload.WriteFilesInput, 
 	return out, nil
 }
 
-// Wrote reports whether a run has written a model of its front as one of its files. The front names a
-// better model before the file has it.
+// Wrote reports whether a run has written a model of its front as one of its files. The front names
+// a better model before the file has it.
 func Wrote(folder string, f front.File, m front.Model) bool {
 	var written map[string]writtenFile
 	err := durable.ReadJSON(filepath.Join(folder, jobdir.Files), &written)

@@ -30,8 +30,9 @@ func (a *Activities) Intake(ctx context.Context, in payload.IntakeInput) (payloa
 	})
 }
 
-// inFolder carries out an activity. If that needs the folder of a run with a store, the folder takes
-// what other machines have done to the run before, and gives the store its changes afterwards.
+// inFolder carries out an activity. If that needs the folder of a run with a store, the folder
+// takes what other machines have done to the run before, and gives the store its changes
+// afterwards.
 func inFolder[I, O any](ctx context.Context, a *Activities, in I, do func(context.Context, I, Reporter) (O, error), report Reporter) (out O, err error) {
 	if err := a.service.refusal(ctx); err != nil {
 		return out, err
@@ -80,8 +81,8 @@ func inFolder[I, O any](ctx context.Context, a *Activities, in I, do func(contex
 	return out, err
 }
 
-// keeping carries out a step in a user's folder. If that is a run of its own, it keeps its journal and
-// returns the name.
+// keeping carries out a step in a user's folder. If that is a run of its own, it keeps its journal
+// and returns the name.
 func keeping(ctx context.Context, link *remote.Link, folder string, step func() error) (journal string, err error) {
 	id, err := jobs.ReadID(folder)
 	if _, e := os.Stat(filepath.Join(folder, jobdir.RunJob)); e != nil || err != nil || strings.Contains(id, "/") {

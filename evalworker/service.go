@@ -22,14 +22,14 @@ import (
 
 // Service is what a worker with a store does because it stays and works for others.
 type Service struct {
-	// Intake reads a submitted job. With it the worker is also a home of the runs whose folders are in the
-	// store; nil: it only computes.
+	// Intake reads a submitted job. With it the worker is also a home of the runs whose folders are
+	// in the store; nil: it only computes.
 	Intake func(context.Context, payload.IntakeInput) (payload.RunInput, error)
 	Log    *slog.Logger
 }
 
-// Times between two looks at the machine: while it is well, and the least and the most that it stays
-// aside once it is sick.
+// Times between two looks at the machine: while it is well, and the least and the most that it
+// stays aside once it is sick.
 const (
 	lookEvery   = 10 * time.Second
 	leastAside  = 2 * time.Second
@@ -37,7 +37,8 @@ const (
 	lookTimeout = 20 * time.Second
 )
 
-// service keeps a sick machine from failing the jobs of others. All methods of nil say that it is well.
+// service keeps a sick machine from failing the jobs of others. All methods of nil say that it is
+// well.
 type service struct {
 	Service
 	examine func(context.Context) error

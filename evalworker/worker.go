@@ -69,12 +69,12 @@ func (w *Worker) AlsoLocal(c client.Client) {
 	w.queues = append(w.queues, queue{c, workflows.EvalQueue, w.bench.host.Options.Slots, false})
 }
 
-// AlsoKeys lets the worker take the jobs that are encrypted with the keys that have these ids, which its
-// client must know. It must be called before Start.
+// AlsoKeys lets the worker take the jobs that are encrypted with the keys that have these ids,
+// which its client must know. It must be called before Start.
 func (w *Worker) AlsoKeys(ids ...string) { w.keys = append(w.keys, ids...) }
 
-// Stay tells a worker from [NewRemote] that it works for others: while its machine is sick, it leaves
-// their tasks to healthy ones. It must be called before Start.
+// Stay tells a worker from [NewRemote] that it works for others: while its machine is sick, it
+// leaves their tasks to healthy ones. It must be called before Start.
 func (w *Worker) Stay(s Service) {
 	w.activities.service = newService(s, w.bench.link.Examine)
 	if s.Intake != nil {
@@ -130,8 +130,8 @@ func (w *Worker) Start() error {
 	return nil
 }
 
-// announce announces the worker in its store until it stops, unless it is sick. An announcement that
-// fails later is made up for by the next.
+// announce announces the worker in its store until it stops, unless it is sick. An announcement
+// that fails later is made up for by the next.
 func (w *Worker) announce() error {
 	link := w.bench.link
 	name, leave := link.Seat()

@@ -74,8 +74,8 @@ func (s *Space) Fastest(t Target, times [][]int64) (Candidate, error) {
 	return s.fastest(g, times), nil
 }
 
-// CheapestWithin is [Space.CheapestAt] for a candidate that keeps to the limit of a pace, if there is
-// one. If none does, it returns the fastest.
+// CheapestWithin is [Space.CheapestAt] for a candidate that keeps to the limit of a pace, if there
+// is one. If none does, it returns the fastest.
 func (s *Space) CheapestWithin(t Target, costs [][]float64, p Pace) (Candidate, error) {
 	if err := validateTimes(s, p.Times); err != nil {
 		return nil, err

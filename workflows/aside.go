@@ -8,7 +8,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 )
 
-// longestAside is the longest pause before an activity is sent again that sick machines have given back.
+// longestAside is the longest pause before an activity is sent again that sick machines have given
+// back.
 const longestAside = 2 * time.Minute
 
 // steppedAside reports whether an error comes from [SteppedAside].

@@ -16,11 +16,12 @@ func errorType(err error) string {
 	return ""
 }
 
-// Judged reports whether an error of an activity has its type already, as from [Stopped] or [Failed].
+// Judged reports whether an error of an activity has its type already, as from [Stopped] or
+// [Failed].
 func Judged(err error) bool { return errorType(err) != "" }
 
-// Outcome says how the activity of ctx has ended: completed, interrupted (its worker ends or steps aside,
-// and another goes on), cancelled or failed.
+// Outcome says how the activity of ctx has ended: completed, interrupted (its worker ends or steps
+// aside, and another goes on), cancelled or failed.
 func Outcome(ctx context.Context, err error) string {
 	switch {
 	case err == nil:
@@ -33,8 +34,8 @@ func Outcome(ctx context.Context, err error) string {
 	return "failed"
 }
 
-// JobOutcome says how the workflow of ctx has ended: completed, cancelled or failed. It is empty unless
-// that is the end of a job, and this worker the one that decides it.
+// JobOutcome says how the workflow of ctx has ended: completed, cancelled or failed. It is empty
+// unless that is the end of a job, and this worker the one that decides it.
 func JobOutcome(ctx workflow.Context, err error) string {
 	switch {
 	case workflow.GetInfo(ctx).ParentWorkflowExecution != nil || workflow.IsReplaying(ctx) || workflow.IsContinueAsNewError(err):

@@ -25,8 +25,8 @@ func Running(ctx context.Context, c client.Client, namespace string) ([]string, 
 	return ids, err
 }
 
-// executions lists about so many workflows of jobs, the latest first, whose status is (=) or is not (!=)
-// running.
+// executions lists about so many workflows of jobs, the latest first, whose status is (=) or is not
+// (!=) running.
 func executions(ctx context.Context, c client.Client, namespace, is string, most int) (all []*workflowpb.WorkflowExecutionInfo, err error) {
 	ask := &workflowservice.ListWorkflowExecutionsRequest{Namespace: namespace, PageSize: 100,
 		Query: fmt.Sprintf("ExecutionStatus %s 'Running' AND WorkflowType IN ('%s', '%s', '%s')", is, WorkflowCompress, WorkflowFinetune, WorkflowSubnets)}
@@ -49,8 +49,8 @@ type Job struct {
 	Started  time.Time
 	Ended    time.Time // zero while it runs
 	Status   enumspb.WorkflowExecutionStatus
-	// Run has what the job was started with, as far as its memo says and can be decrypted: folder, store,
-	// model, space, target, budget, quick, and of its tuning the key and the team.
+	// Run has what the job was started with, as far as its memo says and can be decrypted: folder,
+	// store, model, space, target, budget, quick, and of its tuning the key and the team.
 	Run payload.RunInput
 }
 
@@ -63,8 +63,8 @@ func Jobs(ctx context.Context, c client.Client, namespace string) ([]Job, error)
 // mostEnded is the number of workflows that [Ended] looks at.
 const mostEnded = 100
 
-// Ended returns the jobs that have ended last in a namespace, each once, with its last end. Some may
-// have been started again.
+// Ended returns the jobs that have ended last in a namespace, each once, with its last end. Some
+// may have been started again.
 func Ended(ctx context.Context, c client.Client, namespace string) ([]Job, error) {
 	list, err := executions(ctx, c, namespace, "!=", mostEnded)
 	return jobsOf(list), err

@@ -19,8 +19,8 @@ func HomeQueue(home string) string { return homePrefix + home }
 
 const homePrefix = "pp-home/"
 
-// HostQueue returns the queue for those steps of runs whose folders are in a store. All its workers that
-// stay poll it.
+// HostQueue returns the queue for those steps of runs whose folders are in a store. All its workers
+// that stay poll it.
 func HostQueue(store string) string { return hostPrefix + store }
 
 const hostPrefix = "pp-host/"
@@ -156,8 +156,8 @@ func Stopped(err error) error {
 	return temporal.NewApplicationErrorWithCause(err.Error(), ErrStopped, err)
 }
 
-// SteppedAside returns err as the error of an activity whose machine is sick, as with a full disk. The
-// activity is sent again with all its attempts.
+// SteppedAside returns err as the error of an activity whose machine is sick, as with a full disk.
+// The activity is sent again with all its attempts.
 func SteppedAside(err error) error {
 	return temporal.NewNonRetryableApplicationError(err.Error(), ErrStopped, err)
 }

@@ -50,8 +50,8 @@ func NewActivityWorker(c client.Client, queue string, slots int) worker.Worker {
 	return NewGatedWorker(c, queue, slots, nil)
 }
 
-// NewGatedWorker is [NewActivityWorker] for a worker that calls gate, unless it is nil, before it asks
-// for an activity. It takes none while gate blocks, but those that it has asked for already.
+// NewGatedWorker is [NewActivityWorker] for a worker that calls gate, unless it is nil, before it
+// asks for an activity. It takes none while gate blocks, but those that it has asked for already.
 func NewGatedWorker(c client.Client, queue string, slots int, gate func(context.Context) error) worker.Worker {
 	s := newSlots(slots)
 	s.gate = gate

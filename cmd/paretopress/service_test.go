@@ -47,8 +47,9 @@ func (s *site) await(machine string, ok func(row) bool) row {
 	}
 }
 
-// TestSubmitAndLeave hands over an encrypted job that heals, whose laptop then loses model and text. The
-// only worker has a full disk at first, and loses its folders later. A third machine fetches the file.
+// TestSubmitAndLeave hands over an encrypted job that heals, whose laptop then loses model and
+// text. The only worker has a full disk at first, and loses its folders later. A third machine
+// fetches the file.
 func TestSubmitAndLeave(t *testing.T) {
 	t.Parallel()
 	job := append(tinyJob(t), "--heal", "best", "--heal-steps", "3", "--team", "red")
@@ -94,8 +95,8 @@ func TestSubmitAndLeave(t *testing.T) {
 	stranger.succeeds(t)
 }
 
-// TestTakeOver: a worker goes on with the run of a laptop that has gone, and the laptop gets the result
-// when it is back. The worker has a key that the laptop lacks.
+// TestTakeOver: a worker goes on with the run of a laptop that has gone, and the laptop gets the
+// result when it is back. The worker has a key that the laptop lacks.
 func TestTakeOver(t *testing.T) {
 	t.Parallel()
 	job := tinyJob(t)
@@ -115,8 +116,8 @@ func TestTakeOver(t *testing.T) {
 	require.Len(t, files, 1)
 }
 
-// TestServicePage runs what docs/service.md shows: the workers of its unit file and its container, its
-// schedule for two nights, and the metrics of its alarms.
+// TestServicePage runs what docs/service.md shows: the workers of its unit file and its container,
+// its schedule for two nights, and the metrics of its alarms.
 func TestServicePage(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/service.md")

@@ -52,7 +52,8 @@ func newSite(t *testing.T, workers int, rng *rand.Rand, env ...string) *site {
 	return s
 }
 
-// on starts the program on a machine of the site. While the file MACHINE.full exists, its disk is full.
+// on starts the program on a machine of the site. While the file MACHINE.full exists, its disk is
+// full.
 func (s *site) on(machine string, env []string, args ...string) *program {
 	data := filepath.Join(s.dir, machine)
 	return startCommand(s.t, data, append([]string{binary}, args...), slices.Concat(s.env, []string{"TEMPORAL_ADDRESS=" + s.network.address, fullDisk + "=" + data + ".full"}, env)...)
@@ -77,7 +78,8 @@ func (s *site) fill(i int) (free func()) {
 	return func() { require.NoError(s.t, os.Remove(flag)) }
 }
 
-// restartServer kills the server and starts it again, or cuts the network to one that is not the test's.
+// restartServer kills the server and starts it again, or cuts the network to one that is not the
+// test's.
 func (s *site) restartServer() {
 	if s.server == nil {
 		s.network.sever(2 * time.Second)

@@ -30,8 +30,8 @@ type File struct {
 	Path string `json:"path"` // below the run folder
 	ID   string `json:"id"`   // of the point in it
 	Size string `json:"size"` // as the job asks for it: 4.5GB, 3bpw
-	// Split has llama.cpp's flags that share the file out between the card of the job's device and its
-	// CPU; empty if it needs none.
+	// Split has llama.cpp's flags that share the file out between the card of the job's device and
+	// its CPU; empty if it needs none.
 	Split string `json:"split,omitempty"`
 	// SpeedCost is the price in KL of the best mix of its size that has the job's speed, over the
 	// price of the best one at any speed; 0 if the job asks for none.

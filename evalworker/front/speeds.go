@@ -11,8 +11,8 @@ import (
 // nearPresets is the number of presets that a model's speed is set beside.
 const nearPresets = 2
 
-// OtherSpeeds returns the forecast tokens a second of the original and of the presets that are nearest
-// to a size, as "the original 31.5, Q4_K_M 80.2". It is empty for a run without a device.
+// OtherSpeeds returns the forecast tokens a second of the original and of the presets that are
+// nearest to a size, as "the original 31.5, Q4_K_M 80.2". It is empty for a run without a device.
 func (f Front) OtherSpeeds(bytes int64) string {
 	if f.Original == nil {
 		return ""

@@ -13,9 +13,9 @@ import (
 )
 
 // bestPair returns the index of the pair with the least sum of costs, its own and the costs of the
-// weights that it leaves room for, and this sum; -1 if none leaves enough. On a device the pair and its
-// weights must have the job's speed or, without one, are the fastest among equally good ones. reads is
-// [speed.Cache.Numbers].
+// weights that it leaves room for, and this sum; -1 if none leaves enough. On a device the pair and
+// its weights must have the job's speed or, without one, are the fastest among equally good ones.
+// reads is [speed.Cache.Numbers].
 func bestPair(r *rundir.Run, all []pricedPair, memory int64, reads float64) (best int, least float64, err error) {
 	best, least = -1, math.Inf(1)
 	costs, times := make([]float64, len(all)), make([]int64, len(all))
@@ -35,8 +35,8 @@ func bestPair(r *rundir.Run, all []pricedPair, memory int64, reads float64) (bes
 	return best, least, nil
 }
 
-// withPair returns the cost of a pair with the best weights beside it, and on a device the nanoseconds
-// of a token. The cost is infinite if no weights fit, or none that are fast enough.
+// withPair returns the cost of a pair with the best weights beside it, and on a device the
+// nanoseconds of a token. The cost is infinite if no weights fit, or none that are fast enough.
 func withPair(r *rundir.Run, p pricedPair, memory int64, reads float64) (cost float64, time int64, err error) {
 	levels, target := r.Costs.Costs(), search.Target{Kind: search.TargetSize, Value: float64(memory - p.beside)}
 	c, err := r.Space.CheapestAt(target, levels)

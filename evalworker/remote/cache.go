@@ -115,8 +115,8 @@ func measure(dir string) (c cached, err error) {
 // leastRoom is the disk space in bytes below which a worker takes no tasks.
 const leastRoom = 64 << 20
 
-// Examine returns an error if this machine cannot work for others: it cannot write its cache, or the
-// store does not answer.
+// Examine returns an error if this machine cannot work for others: it cannot write its cache, or
+// the store does not answer.
 func (l *Link) Examine(ctx context.Context) error {
 	if durable.CheckSpace(l.config.Cache, leastRoom) != nil {
 		return fmt.Errorf("the disk of %s has less than %d MB free", l.config.Cache, leastRoom>>20)

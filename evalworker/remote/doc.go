@@ -13,6 +13,6 @@
 // Those are named by what they were made from, so that nothing is done twice and any worker can go
 // on.
 //
-// After each step that decides, the changes of the folder go into its journal, from which any machine
-// can make a [Replica] and go on. A run that was handed to the workers has no other folder.
+// After each step that decides, the changes of the folder go into its journal, from which any
+// machine can make a [Replica] and go on. A run that was handed to the workers has no other folder.
 package remote

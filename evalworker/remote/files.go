@@ -69,8 +69,8 @@ func (m *Config) upload(ctx context.Context, path string) (string, error) {
 	return d, nil
 }
 
-// fetch copies an object to a path, unless it is there. A model that is both an input of a hosted run and
-// the model of a parcel takes its room once.
+// fetch copies an object to a path, unless it is there. A model that is both an input of a hosted
+// run and the model of a parcel takes its room once.
 func (m *Config) fetch(ctx context.Context, digest, path string) error {
 	type fetched struct{ digest string }
 	has := func(path string) bool {

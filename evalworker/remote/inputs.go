@@ -39,8 +39,9 @@ func inputsOf(job jobs.Run) map[string]string {
 	return all
 }
 
-// describeInputs returns the inputs of a job with the digests of their files. Unless all is set, only the
-// models have their files: a run that is prepared has what it needs of the others in its folder.
+// describeInputs returns the inputs of a job with the digests of their files. Unless all is set,
+// only the models have their files: a run that is prepared has what it needs of the others in its
+// folder.
 func (l *Link) describeInputs(ctx context.Context, job jobs.Run, all bool) (map[string]input, error) {
 	inputs := map[string]input{}
 	for key, value := range inputsOf(job) {
@@ -89,8 +90,8 @@ func (l *Link) describePart(ctx context.Context, name string, isModel bool) (p i
 	return p, err
 }
 
-// filesBelow returns the files that some paths are or hold, without hidden ones in folders. A path may
-// be missing.
+// filesBelow returns the files that some paths are or hold, without hidden ones in folders. A path
+// may be missing.
 func filesBelow(paths ...string) (files []string, err error) {
 	for _, path := range paths {
 		if info, err := os.Stat(path); err != nil || !info.IsDir() {
@@ -137,8 +138,8 @@ func (m *Config) sendInputs(ctx context.Context, inputs map[string]input) error 
 	return nil
 }
 
-// takeInput copies the files of an input from the store, unless they are in the cache, and returns the
-// value that names them here.
+// takeInput copies the files of an input from the store, unless they are in the cache, and returns
+// the value that names them here.
 func (m *Config) takeInput(ctx context.Context, in input) (string, error) {
 	var values []string
 	for _, p := range in.Parts {
@@ -164,8 +165,8 @@ func (m *Config) takeInput(ctx context.Context, in input) (string, error) {
 	return strings.Join(values, ","), nil
 }
 
-// places has this machine's paths for the names that stand for them in the jobs of a journal, such as
-// ${model}: the keys of [inputsOf], folder and bank.
+// places has this machine's paths for the names that stand for them in the jobs of a journal, such
+// as ${model}: the keys of [inputsOf], folder and bank.
 type places map[string]string
 
 // portable returns a job's file with names in place of this machine's paths.

@@ -37,8 +37,8 @@ type Inventory struct {
 	entries []store.Entry
 }
 
-// Inventory lists the store. Objects are listed before their holders are read, so none of them lacks a
-// holder that has named it by then.
+// Inventory lists the store. Objects are listed before their holders are read, so none of them
+// lacks a holder that has named it by then.
 func (m *Config) Inventory(ctx context.Context) (v Inventory, err error) {
 	if v.entries, err = m.Store.Entries(ctx, ""); err != nil {
 		return v, err
@@ -76,8 +76,8 @@ func (m *Config) Inventory(ctx context.Context) (v Inventory, err error) {
 	return v, err
 }
 
-// groupOf returns the name under which an object is kept or removed: the folder of its bank, journal or
-// training, or its own.
+// groupOf returns the name under which an object is kept or removed: the folder of its bank,
+// journal or training, or its own.
 func groupOf(name string) string {
 	if parts := strings.SplitN(name, "/", 3); len(parts) == 3 {
 		return parts[0] + "/" + parts[1] + "/"

@@ -15,9 +15,9 @@ import (
 	"github.com/paretopress/paretopress/internal/store"
 )
 
-// A journal is a run folder in the store: a header, and numbered entries with the files that each step
-// has changed. An entry is claimed, so of two machines that work on one run at a time only one gets the
-// next number, and the other takes its changes first.
+// A journal is a run folder in the store: a header, and numbered entries with the files that each
+// step has changed. An entry is claimed, so of two machines that work on one run at a time only one
+// gets the next number, and the other takes its changes first.
 const (
 	headersPrefix  = "runs/"
 	journalsPrefix = "journals/"
@@ -46,12 +46,12 @@ type file struct {
 	Data   []byte `json:"data,omitempty"` // of a small file; others are objects
 }
 
-// smallFile is the size in bytes up to which a file stands in its entry, which saves a request for each
-// score.
+// smallFile is the size in bytes up to which a file stands in its entry, which saves a request for
+// each score.
 const smallFile = 4 << 10
 
-// JournalName returns the name of a journal of the run with an id. start tells it from the others of
-// that id.
+// JournalName returns the name of a journal of the run with an id. start tells it from the others
+// of that id.
 func JournalName(id, start string) string { return idPrefix(id) + store.SHA256([]byte(start))[:12] }
 
 func idPrefix(id string) string { return store.SHA256([]byte(id))[:12] + "." }
@@ -84,8 +84,8 @@ func (m *Config) Header(ctx context.Context, name string) (h Header, err error) 
 	return h, err
 }
 
-// Journals returns the headers of the journals of the run with an id or, without one, of all runs. The
-// latest is last.
+// Journals returns the headers of the journals of the run with an id or, without one, of all runs.
+// The latest is last.
 func (m *Config) Journals(ctx context.Context, id string) (all []Header, err error) {
 	prefix := ""
 	if id != "" {
@@ -117,7 +117,8 @@ type journal struct {
 	last  time.Time // of the last entry
 }
 
-// read reads the entries that have been added, up to the one with the number end unless that is negative.
+// read reads the entries that have been added, up to the one with the number end unless that is
+// negative.
 func (j *journal) read(ctx context.Context, m *Config, end int) error {
 	for j.next != end {
 		var e entry

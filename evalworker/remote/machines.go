@@ -54,8 +54,8 @@ func Hostname() string {
 	return host
 }
 
-// Seat returns a name to announce a worker under, until leave is called. A worker that is started again
-// gets the name that it had, so it replaces an announcement that nobody withdrew.
+// Seat returns a name to announce a worker under, until leave is called. A worker that is started
+// again gets the name that it had, so it replaces an announcement that nobody withdrew.
 func (l *Link) Seat() (name string, leave func()) {
 	for n := 0; os.MkdirAll(l.config.Cache, 0o755) == nil; n++ {
 		lock := filepath.Join(l.config.Cache, fmt.Sprint(".worker-", n))

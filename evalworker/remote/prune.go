@@ -23,8 +23,8 @@ type Removal struct {
 	Jobs    []string `json:"jobs"`
 	Objects int      `json:"objects"`
 	Bytes   int64    `json:"bytes"`
-	// Unknown are jobs that run without saying in the store what they need, such as trainings that have
-	// just begun. While there are any, only the journals of finished jobs go.
+	// Unknown are jobs that run without saying in the store what they need, such as trainings that
+	// have just begun. While there are any, only the journals of finished jobs go.
 	Unknown []string `json:"unknown,omitempty"`
 
 	rounds [2][]string // the jobs go first, so that none is left without its objects

@@ -19,11 +19,12 @@ import (
 	"github.com/paretopress/paretopress/internal/store"
 )
 
-// A Replica is a run folder that is kept equal to a journal. Steps may work in it meanwhile, since their
-// files appear whole and any of them can be repeated. It is safe for concurrent use.
+// A Replica is a run folder that is kept equal to a journal. Steps may work in it meanwhile, since
+// their files appear whole and any of them can be repeated. It is safe for concurrent use.
 //
-// The models that a run writes, with their cards, are its products. They are large, so they are fetched
-// only on demand, and a user's own folder does not send them: who takes its run over writes them again.
+// The models that a run writes, with their cards, are its products. They are large, so they are
+// fetched only on demand, and a user's own folder does not send them: who takes its run over writes
+// them again.
 type Replica struct {
 	Folder string
 
@@ -48,12 +49,12 @@ type cursor struct {
 // Name returns the name of the replica's journal.
 func (r *Replica) Name() string { return r.journal.Name }
 
-// ErrOvertaken is the error of a step whose files another machine has changed at the same time, as a
-// worker does that was frozen and taken for dead. The step is to be repeated.
+// ErrOvertaken is the error of a step whose files another machine has changed at the same time, as
+// a worker does that was frozen and taken for dead. The step is to be repeated.
 var ErrOvertaken = errors.New("evalworker: another machine has changed the run folder meanwhile")
 
-// Change calls step, which works in the folder, between taking the journal's changes and giving it the
-// folder's. Products are among them only if step may write some.
+// Change calls step, which works in the folder, between taking the journal's changes and giving it
+// the folder's. Products are among them only if step may write some.
 func (r *Replica) Change(ctx context.Context, products bool, step func() error) error {
 	r.mu.Lock()
 	err := r.pull(ctx, func(string) bool { return products })
@@ -224,8 +225,8 @@ func isJob(name string) bool {
 	return name == jobdir.RunJob || strings.HasSuffix(name, "/"+jobdir.TrainingJob)
 }
 
-// read returns a file of the folder as the journal would have it, without its data; the zero value if it
-// is missing. data is its content if that is not the file's own.
+// read returns a file of the folder as the journal would have it, without its data; the zero value
+// if it is missing. data is its content if that is not the file's own.
 func (r *Replica) read(name string) (f file, data []byte, err error) {
 	if !isJob(name) {
 		f.Digest, err = r.config.digest(r.path(name))

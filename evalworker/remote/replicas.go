@@ -31,8 +31,8 @@ func (l *Link) Host(ctx context.Context, name string) (*Replica, error) {
 	return l.replica(ctx, filepath.Join(l.config.Cache, cachedHosted, name), name, true)
 }
 
-// Bring returns a replica of a journal for commands that read it, not yet pulled. With inputs it has the
-// job's models and texts; otherwise its job names them as the machine did that began it.
+// Bring returns a replica of a journal for commands that read it, not yet pulled. With inputs it
+// has the job's models and texts; otherwise its job names them as the machine did that began it.
 func (l *Link) Bring(ctx context.Context, name string, inputs bool) (*Replica, error) {
 	folder := filepath.Join(l.config.Cache, cachedBrought, name)
 	l.replicas.Delete(folder)
@@ -83,8 +83,8 @@ func (l *Link) replica(ctx context.Context, folder, name string, inputs bool) (*
 	return r, nil
 }
 
-// Own returns a user's run folder as a replica of its journal. It is nil if the folder has none in this
-// store, or no longer has.
+// Own returns a user's run folder as a replica of its journal. It is nil if the folder has none in
+// this store, or no longer has.
 func (l *Link) Own(ctx context.Context, folder string) (*Replica, error) {
 	var at cursor
 	if err := durable.ReadJSON(filepath.Join(folder, jobdir.Journal), &at); l.config == nil || errors.Is(err, fs.ErrNotExist) {
@@ -138,8 +138,8 @@ func (l *Link) own(ctx context.Context, folder string, h Header, entries int) (*
 	return r, nil
 }
 
-// Keep gives the journal of a user's run folder its changes, and returns the name of the journal. It
-// begins one if there is none.
+// Keep gives the journal of a user's run folder its changes, and returns the name of the journal.
+// It begins one if there is none.
 func (l *Link) Keep(ctx context.Context, folder string) (name string, err error) {
 	r, err := l.Own(ctx, folder)
 	if err != nil {
@@ -151,9 +151,9 @@ func (l *Link) Keep(ctx context.Context, folder string) (name string, err error)
 	return r.Name(), r.Change(ctx, true, func() error { return nil })
 }
 
-// Submit begins a journal for a new job with all its inputs, and returns its name. start tells it from
-// other starts with this id; without one, the same job on the same inputs has the same journal. Of t it
-// keeps the team.
+// Submit begins a journal for a new job with all its inputs, and returns its name. start tells it
+// from other starts with this id; without one, the same job on the same inputs has the same
+// journal. Of t it keeps the team.
 func (l *Link) Submit(ctx context.Context, id, start string, job jobs.Run, t payload.Tuning) (name string, err error) {
 	folder, err := os.MkdirTemp("", "paretopress-job-")
 	if err != nil {
@@ -199,8 +199,8 @@ func (l *Link) begin(ctx context.Context, folder string, h Header, start func(in
 	return h.Name, r.Change(ctx, true, func() error { return nil })
 }
 
-// Job returns the job of a journal with the limits in force. Its paths are those of the machine that
-// began it.
+// Job returns the job of a journal with the limits in force. Its paths are those of the machine
+// that began it.
 func (l *Link) Job(ctx context.Context, name string) (job jobs.Run, err error) {
 	folder, err := os.MkdirTemp("", "paretopress-job-")
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"github.com/paretopress/paretopress/search"
 )
 
-// onDevice adds to the front of a run with a device how fast the original is, and to each file how it
-// is split between card and CPU and what its speed has cost.
+// onDevice adds to the front of a run with a device how fast the original is, and to each file how
+// it is split between card and CPU and what its speed has cost.
 func (p *reportBuilder) onDevice(f *front.Front) error {
 	clock := p.run.Clock
 	f.Original = new(clock.Original())

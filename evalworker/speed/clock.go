@@ -49,14 +49,14 @@ func (c Clock) Split(cand search.Candidate) Split {
 	return c.splitOf(bytes)
 }
 
-// Pace returns the times of generated tokens for a search for a file of about so many bytes (0: any),
-// with the limit that a speed in tokens a second sets (0: none). fixed is the time that a token takes
-// beside the sum of its levels' times.
+// Pace returns the times of generated tokens for a search for a file of about so many bytes (0:
+// any), with the limit that a speed in tokens a second sets (0: none). fixed is the time that a
+// token takes beside the sum of its levels' times.
 //
-// A file that is larger than the card is split as if all weights had the same bits, and the levels of
-// each side take their times from its table. Every byte on the card also pushes one out to the CPU, so
-// it is charged with the time that this adds. The sum is then linear, and an upper bound to within the
-// differences between blocks.
+// A file that is larger than the card is split as if all weights had the same bits, and the levels
+// of each side take their times from its table. Every byte on the card also pushes one out to the
+// CPU, so it is charged with the time that this adds. The sum is then linear, and an upper bound to
+// within the differences between blocks.
 func (c Clock) Pace(size, speed float64) (p search.Pace, fixed int64) {
 	weights := 0.0
 	for _, unit := range c.Space.Units {
@@ -82,8 +82,8 @@ func (c Clock) Pace(size, speed float64) (p search.Pace, fixed int64) {
 	return p, fixed
 }
 
-// spill returns the nanoseconds that a byte adds by moving from the card to the CPU, and the planned
-// bytes of the last block that has moved. Both are 0 if none has.
+// spill returns the nanoseconds that a byte adds by moving from the card to the CPU, and the
+// planned bytes of the last block that has moved. Both are 0 if none has.
 func (c Clock) spill(s Split, planned []float64) (perByte, block float64) {
 	const kind, bytesOfWeight = "q4_K", 4.5 / 8 // a usual type stands for those that will move
 	var time, bytes float64
@@ -146,8 +146,8 @@ func (c Clock) times(s Split, kind func(u int) string) objective.Times {
 	return sum
 }
 
-// fixed returns the times that no level changes: of the blocks beside their products, and of attention.
-// A block keeps its cache where it is computed.
+// fixed returns the times that no level changes: of the blocks beside their products, and of
+// attention. A block keeps its cache where it is computed.
 func (c Clock) fixed(s Split) objective.Times {
 	on := func(d device.Table, blocks int) objective.Times {
 		t := d.Fixed(blocks)

@@ -10,9 +10,9 @@ import (
 	"github.com/paretopress/paretopress/search"
 )
 
-// cardClock returns the clock of a model on a card with so much room. Each of its 4 blocks and its head
-// has a million weights, in q8_0 or q4_K; with experts each block has as many again, of which a token
-// reads a tenth.
+// cardClock returns the clock of a model on a card with so much room. Each of its 4 blocks and its
+// head has a million weights, in q8_0 or q4_K; with experts each block has as many again, of which
+// a token reads a tenth.
 func cardClock(t *testing.T, room int64, experts bool) Clock {
 	t.Helper()
 	d, err := device.ParseLine("block=0/0,f16=20/1,q4_K=5/1,q8_0=10/1,cache:f16=2,card=1,cpu:block=0/0,cpu:f16=200/1,cpu:q4_K=50/1,cpu:q8_0=100/1,cpu:cache:f16=20")
@@ -60,8 +60,8 @@ func TestSplit(t *testing.T) {
 	require.EqualValues(t, 230_000+4_000+40_000, c.Of(make(search.Candidate, 5)).Decode)
 }
 
-// TestPaceOfSplit: the sum that the search keeps within its limit is never much less than the time of
-// the mix as it is really split, and the part on the CPU is priced by the CPU's table.
+// TestPaceOfSplit: the sum that the search keeps within its limit is never much less than the time
+// of the mix as it is really split, and the part on the CPU is priced by the CPU's table.
 func TestPaceOfSplit(t *testing.T) {
 	c := cardClock(t, 2.5e6, false)
 	pace, fixed := c.Pace(4e6, 0)

@@ -4,8 +4,8 @@ import "fmt"
 
 // Place is where a unit lies in a model.
 type Place struct {
-	// Block is the number of blocks for the head, and -1 for what no token is multiplied with and so
-	// takes no room on a card.
+	// Block is the number of blocks for the head, and -1 for what no token is multiplied with and
+	// so takes no room on a card.
 	Block   int  `json:"block"`
 	Experts bool `json:"experts,omitempty"`
 }
@@ -22,8 +22,8 @@ func (s Split) OnCPU(p Place) bool {
 	return p.Block >= 0 && p.Block < s.Blocks && (p.Experts || !s.Experts)
 }
 
-// Flags returns llama.cpp's flags for the split of a model with so many blocks; none if all of it lies
-// on the card.
+// Flags returns llama.cpp's flags for the split of a model with so many blocks; none if all of it
+// lies on the card.
 func (s Split) Flags(blocks int) string {
 	switch {
 	case s.Blocks == 0:

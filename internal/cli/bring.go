@@ -23,12 +23,12 @@ import (
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
-// readsRuns has the commands whose first argument may be a run that is not on this machine, and whether
-// they compute with its model.
+// readsRuns has the commands whose first argument may be a run that is not on this machine, and
+// whether they compute with its model.
 var readsRuns = map[string]bool{"front": false, "export": true, "report": true, "eval": true, "check": true}
 
-// bringRun copies the folder of the run that a command is about from its store, if it is not here or has
-// gone on there. A copy takes the place of the first argument.
+// bringRun copies the folder of the run that a command is about from its store, if it is not here
+// or has gone on there. A copy takes the place of the first argument.
 func (s *session) bringRun(cmd *cobra.Command, args []string) error {
 	computes, reads := readsRuns[cmd.Name()]
 	if !reads || len(args) == 0 || cmd.Parent() != cmd.Root() {
@@ -76,8 +76,8 @@ func (s *session) bringRun(cmd *cobra.Command, args []string) error {
 
 func none(string) bool { return false }
 
-// findJournal returns the journal of the run with an id, and opens its store: the one that the user or the
-// server names. It returns none if nobody knows the run.
+// findJournal returns the journal of the run with an id, and opens its store: the one that the user
+// or the server names. It returns none if nobody knows the run.
 func (s *session) findJournal(ctx context.Context, id string) (string, error) {
 	j := workflows.Job{ID: id}
 	b, unreached := s.connect(ctx)
@@ -110,7 +110,8 @@ func (s *session) findJournal(ctx context.Context, id string) (string, error) {
 	return journal, err
 }
 
-// bring copies a journal into a folder, with the job's inputs if they are wanted, and with some products.
+// bring copies a journal into a folder, with the job's inputs if they are wanted, and with some
+// products.
 func (s *session) bring(ctx context.Context, journal string, inputs bool, product func(name string) bool) (folder string, err error) {
 	w := s.workbench()
 	defer func() { _ = w.Close() }()
@@ -135,7 +136,8 @@ func (s *session) catchUp(ctx context.Context, folder string) error {
 	return r.Pull(ctx, func(string) bool { return true })
 }
 
-// writtenFile returns the GGUF file of a run that is just what a call of export asks for, if there is one.
+// writtenFile returns the GGUF file of a run that is just what a call of export asks for, if there
+// is one.
 func (s *session) writtenFile(cmd *cobra.Command, args []string) (front.File, bool) {
 	plain := cmd.Name() == "export"
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {

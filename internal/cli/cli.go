@@ -85,8 +85,9 @@ func usagef(format string, args ...any) error { return usageError{fmt.Errorf(for
 // errInterrupted ends a command that the user stopped. Nothing more is printed for it.
 var errInterrupted = errors.New("interrupted")
 
-// ErrTerminated is the cause with which the caller of [Run] cancels its context for SIGTERM. A worker or
-// a server that has stopped cleanly then ends with exit code 0, as service managers expect.
+// ErrTerminated is the cause with which the caller of [Run] cancels its context for SIGTERM. A
+// worker or a server that has stopped cleanly then ends with exit code 0, as service managers
+// expect.
 var ErrTerminated = fmt.Errorf("terminated: %w", context.Canceled)
 
 // isCanceled reports whether err is the end of a context, also where a call of the Temporal server

@@ -44,8 +44,8 @@ func (u *unreadable) cause() error {
 	}
 }
 
-// errCannotWork returns the error of workers that are given a job which they cannot read. That happens
-// only to jobs that were started on the queue for those without a key.
+// errCannotWork returns the error of workers that are given a job which they cannot read. That
+// happens only to jobs that were started on the queue for those without a key.
 func errCannotWork(cause error) error {
 	return fmt.Errorf("the server has a job that the workers of this process cannot read: %w", cause)
 }

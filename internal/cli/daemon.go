@@ -32,8 +32,8 @@ type daemon struct {
 	answers atomic.Bool // the server did at the last look
 	disk    diskUse
 
-	// Of [session.tend]: when it last looked at the server and at its jobs, since when the server has been
-	// silent, and what has been said once.
+	// Of [session.tend]: when it last looked at the server and at its jobs, since when the server
+	// has been silent, and what has been said once.
 	looked, listed, silent time.Time
 	said                   map[string]bool
 }
@@ -53,7 +53,8 @@ func (d *daemon) flags(cmd *cobra.Command) {
 	f.StringVar(&d.level, "log-level", "info", "least level in the log: debug (also the steps that begin), info, warn or error")
 }
 
-// setFromEnvironment sets the flags of a command that stays from their variables, unless they are given.
+// setFromEnvironment sets the flags of a command that stays from their variables, unless they are
+// given.
 func (s *session) setFromEnvironment(cmd *cobra.Command) (err error) {
 	if cmd.Annotations[staysAnnotation] == "" {
 		return nil
@@ -117,8 +118,8 @@ const (
 	listEvery = 20 * time.Second
 )
 
-// tend logs when the server stops and begins to answer, and looks after the jobs that it has. It does
-// nothing if it has just done so.
+// tend logs when the server stops and begins to answer, and looks after the jobs that it has. It
+// does nothing if it has just done so.
 func (s *session) tend(ctx context.Context, b *backend) {
 	d := s.daemon
 	if time.Since(d.looked) < lookEvery {

@@ -24,8 +24,8 @@ import (
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
-// A run with a store is handed to the workers by making its folder a hosted one: the workflow names its
-// journal, and any worker that stays does the steps that need the folder.
+// A run with a store is handed to the workers by making its folder a hosted one: the workflow names
+// its journal, and any worker that stays does the steps that need the folder.
 
 // stayingServer connects to a server that goes on when this command ends.
 func (s *session) stayingServer(ctx context.Context) (*backend, error) {
@@ -41,8 +41,8 @@ func (s *session) stayingServer(ctx context.Context) (*backend, error) {
 	return nil, usagef("--detach needs a server that stays: start one with paretopress server%s, or name one with --address", s.dataFlag())
 }
 
-// detachEarly hands a new job with a store over, and reports whether the job is one. A model of the hub is
-// not downloaded here.
+// detachEarly hands a new job with a store over, and reports whether the job is one. A model of the
+// hub is not downloaded here.
 func (s *session) detachEarly(ctx context.Context, flags *pflag.FlagSet, rf runFlags) (bool, error) {
 	if err := s.team.check(); err != nil || s.remote == nil || rf.out != "" && s.hasBegun(rf.out) {
 		return false, err
@@ -235,8 +235,8 @@ func (s *session) takeOver(ctx context.Context, b *backend, j workflows.Job) (in
 	return in, err
 }
 
-// leftFor returns how long a run has been waiting for the one machine that has its folder, or 0. If the
-// run has said where the store keeps that folder, that becomes the folder of j.
+// leftFor returns how long a run has been waiting for the one machine that has its folder, or 0. If
+// the run has said where the store keeps that folder, that becomes the folder of j.
 func (b *backend) leftFor(ctx context.Context, j *workflows.Job) (longest time.Duration) {
 	if j.Workflow != workflows.WorkflowCompress || j.Run.Store == "" || payload.Hosted(j.Run.Folder) {
 		return 0
@@ -256,8 +256,8 @@ func (b *backend) leftFor(ctx context.Context, j *workflows.Job) (longest time.D
 	return longest
 }
 
-// resumeStored goes on with a run whose folder is not on this machine, unless it is at work. It reports
-// whether it has.
+// resumeStored goes on with a run whose folder is not on this machine, unless it is at work. It
+// reports whether it has.
 func (s *session) resumeStored(ctx context.Context, b *backend, id string) (bool, error) {
 	j, err := workflows.Describe(ctx, b.client, id)
 	if j.ID = id; errors.As(err, new(*serviceerror.NotFound)) {

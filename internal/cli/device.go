@@ -20,8 +20,9 @@ import (
 // deviceHere is the value of --device that stands for this machine.
 const deviceHere = "here"
 
-// settleDevice puts the times of a job's device into the job: of the file or the kind of CPU that it
-// names or, if it wants speed and names none, of this machine. The job's model must have been fetched.
+// settleDevice puts the times of a job's device into the job: of the file or the kind of CPU that
+// it names or, if it wants speed and names none, of this machine. The job's model must have been
+// fetched.
 func (s *session) settleDevice(ctx context.Context, job *jobs.Run, resume bool) error {
 	if !job.OnDevice() || device.IsLine(job.Device) {
 		return nil
@@ -47,8 +48,8 @@ func (s *session) settleDevice(ctx context.Context, job *jobs.Run, resume bool) 
 	return nil
 }
 
-// namedDevice returns the times in a file, or the estimate for a kind of CPU: avx2 with as many cores
-// as this machine, avx2:8 with eight.
+// namedDevice returns the times in a file, or the estimate for a kind of CPU: avx2 with as many
+// cores as this machine, avx2:8 with eight.
 func namedDevice(name string) (device.Table, error) {
 	kind, cores, counted := strings.Cut(name, ":")
 	if !slices.Contains(device.Kinds(), kind) {
@@ -68,9 +69,10 @@ func namedDevice(name string) (device.Table, error) {
 	return t, nil
 }
 
-// thisDevice returns the speed of each type here for a model, which a dry run may not have downloaded.
-// Without llama.cpp it is the estimate for this kind of CPU, if there is one. Times from a busy machine
-// are measured again, unless a run that may have begun with them is to be resumed.
+// thisDevice returns the speed of each type here for a model, which a dry run may not have
+// downloaded. Without llama.cpp it is the estimate for this kind of CPU, if there is one. Times
+// from a busy machine are measured again, unless a run that may have begun with them is to be
+// resumed.
 func (s *session) thisDevice(ctx context.Context, ref string, resume bool) (device.Table, error) {
 	if _, err := library.Find(s.llamaFolder(), s.Getenv); err != nil && s.llamaFolder() == "" {
 		switch {
@@ -91,8 +93,8 @@ func (s *session) thisDevice(ctx context.Context, ref string, resume bool) (devi
 	return s.deviceTable(ctx, ck.Config(), llamaThreads(), good)
 }
 
-// asBegun returns a job without the default device if an earlier version has begun it so, in the data
-// folder or in out. The same command then still finds its run.
+// asBegun returns a job without the default device if an earlier version has begun it so, in the
+// data folder or in out. The same command then still finds its run.
 func (s *session) asBegun(name string, job jobs.Run, out string) (jobs.Run, error) {
 	if job.Device != jobs.DeviceAny {
 		return job, nil

@@ -65,8 +65,8 @@ func TestSpeed(t *testing.T) {
 	}
 }
 
-// TestSpeedOfCache: with --memory a cache that is slow on the device is not taken, and a file that is
-// larger than the card is started with the line that splits it.
+// TestSpeedOfCache: with --memory a cache that is slow on the device is not taken, and a file that
+// is larger than the card is started with the line that splits it.
 func TestSpeedOfCache(t *testing.T) {
 	t.Parallel()
 	env, text := dataEnv(t), filepath.Join(t.TempDir(), "text")
@@ -89,7 +89,8 @@ func TestSpeedOfCache(t *testing.T) {
 	require.Regexp(t, `llama-server -m \S+ -ngl \d\n`, r.out, r.err)
 }
 
-// TestBeforeDefaultDevice: the command that began a run before ties went to the faster mix finds it.
+// TestBeforeDefaultDevice: the command that began a run before ties went to the faster mix finds
+// it.
 func TestBeforeDefaultDevice(t *testing.T) {
 	t.Parallel()
 	env, out := dataEnv(t), t.TempDir()

@@ -66,7 +66,7 @@ func (s *session) dryRun(ctx context.Context, p plan, quick, force bool) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Stdout, "# run %s in %s\n%s", p.id, p.folder, string(b)+s.beside.lines())
+	s.printf("# run %s in %s\n%s", p.id, p.folder, string(b)+s.beside.lines())
 	s.printRemarks(on)
 	if unfit != "" {
 		s.printf("# stops   %s\n", unfit)
@@ -92,7 +92,8 @@ func (s *session) dryRun(ctx context.Context, p plan, quick, force bool) error {
 	return nil
 }
 
-// besideJob is what a submission says beside its job. A dry run prints it, so that its output is one.
+// besideJob is what a submission says beside its job. A dry run prints it, so that its output is
+// one.
 type besideJob struct {
 	Quick  bool    `json:"quick,omitempty" yaml:"quick,omitempty"`
 	Team   string  `json:"team,omitempty" yaml:"team,omitempty"`

@@ -452,8 +452,8 @@ func related(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPr
 // workerPatience is how long a server that has just started is given to get a worker.
 const workerPatience = 3 * time.Second
 
-// warnWithoutWorkers prints a warning if there is no worker to carry out the run. A hosted one needs a
-// home among them.
+// warnWithoutWorkers prints a warning if there is no worker to carry out the run. A hosted one
+// needs a home among them.
 func (s *session) warnWithoutWorkers(ctx context.Context, b *backend, hosted bool) {
 	queue, key := workflows.EvalQueue, s.tuning().Key
 	if hosted {

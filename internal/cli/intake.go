@@ -19,8 +19,8 @@ import (
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
-// intake reads a [payload.Submission] as run -f reads a file, and begins its folder in the store. s is a
-// copy of the session of a command that stays.
+// intake reads a [payload.Submission] as run -f reads a file, and begins its folder in the store. s
+// is a copy of the session of a command that stays.
 func (s session) intake(ctx context.Context, b *backend, ask payload.IntakeInput) (in payload.RunInput, err error) {
 	s.Stderr, s.log, s.terminal, s.models = io.Discard, nil, false, nil
 	s.before = s.leaveOnHub
@@ -45,8 +45,8 @@ func (s session) intake(ctx context.Context, b *backend, ask payload.IntakeInput
 	return in, nil
 }
 
-// submitted builds the job of a submission. It may have the flags of run that say what is to be done, and
-// none that say where.
+// submitted builds the job of a submission. It may have the flags of run that say what is to be
+// done, and none that say where.
 func (s *session) submitted(ctx context.Context, text string) (job jobs.Run, rf runFlags, err error) {
 	file, err := os.CreateTemp("", "paretopress-job-")
 	if err != nil {
@@ -84,8 +84,8 @@ func (s *session) submitted(ctx context.Context, text string) (job jobs.Run, rf 
 	return job, rf, err
 }
 
-// submittedFile returns a submitted job as a file for run -f. It leaves out what belongs to the machine
-// that the job was printed on.
+// submittedFile returns a submitted job as a file for run -f. It leaves out what belongs to the
+// machine that the job was printed on.
 func submittedFile(text string) ([]byte, error) {
 	var job map[string]yaml.Node
 	if err := yaml.Unmarshal([]byte(text), &job); err != nil || len(job) == 0 {

@@ -203,7 +203,7 @@ func (s *session) printUpdate(id, what string, control payload.Control, err erro
 	if s.json {
 		return s.printJSON(control)
 	}
-	fmt.Fprintf(s.Stdout, "%s %s\n", id, what)
+	s.printf("%s %s\n", id, what)
 	return nil
 }
 

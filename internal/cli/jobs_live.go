@@ -17,9 +17,9 @@ import (
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
-// elsewhere returns the jobs that the server knows but are not among the known ones: others have started
-// them on other machines, or on another data folder. Of those that have ended it returns the hosted runs,
-// or all on a server that is shared: on the user's own, the others were removed.
+// elsewhere returns the jobs that the server knows but are not among the known ones: others have
+// started them on other machines, or on another data folder. Of those that have ended it returns
+// the hosted runs, or all on a server that is shared: on the user's own, the others were removed.
 func (b *backend) elsewhere(ctx context.Context, known []string, shared bool) (rows []jobRow, err error) {
 	running, err := workflows.Jobs(ctx, b.client, b.namespace)
 	if err != nil {

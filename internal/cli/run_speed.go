@@ -10,8 +10,8 @@ import (
 	"github.com/paretopress/paretopress/objective"
 )
 
-// speedSlack is the share of --speed below which a file counts as too slow. Measurements of one file
-// on a quiet machine differ by less.
+// speedSlack is the share of --speed below which a file counts as too slow. Measurements of one
+// file on a quiet machine differ by less.
 const speedSlack = 0.9
 
 // fileTiming is how fast llama.cpp has run a file here.
@@ -20,8 +20,8 @@ type fileTiming struct {
 	busy bool
 }
 
-// timeFiles times the GGUF files of a run that has just ended, if they are meant for this machine and
-// it has llama.cpp. Files that cannot be timed have their forecast.
+// timeFiles times the GGUF files of a run that has just ended, if they are meant for this machine
+// and it has llama.cpp. Files that cannot be timed have their forecast.
 func (s *session) timeFiles(ctx context.Context, p plan, f front.Front) {
 	if s.json || s.otherDevice || p.job.Deployable != jobs.DeployableGGUF || p.job.Model == jobs.Builtin && !p.job.OnDevice() {
 		return

@@ -168,7 +168,8 @@ func (s *session) keepStore(folder string) error {
 	return durable.Write(filepath.Join(folder, jobdir.Store), []byte(s.storeAddress()+"\n"))
 }
 
-// storeAddress returns the address of the store, which holds in any working folder; empty without one.
+// storeAddress returns the address of the store, which holds in any working folder; empty without
+// one.
 func (s *session) storeAddress() string {
 	if abs, err := filepath.Abs(s.store); err == nil && s.store != "" && !strings.Contains(s.store, "://") {
 		return abs
@@ -228,7 +229,8 @@ const renewEvery = 10 * time.Second
 // renewStore starts the workers of b anew if somebody has emptied their store: what they believe to
 // be there is gone, and it may have another id, under which jobs look for workers.
 func (s *session) renewStore(ctx context.Context, b *backend, slots, threads int) error {
-	// A store that nobody has begun anew may be a drive that is away, for which the workers step aside.
+	// A store that nobody has begun anew may be a drive that is away, for which the workers step
+	// aside.
 	if !s.emptied(ctx, b) || s.remote.Store.Ping(ctx) != nil {
 		return nil
 	}

@@ -32,8 +32,8 @@ func (t teamFlags) check() error {
 	return nil
 }
 
-// tuning returns the key and the team of new jobs, and the shorter heartbeat timeout that the environment
-// may ask for.
+// tuning returns the key and the team of new jobs, and the shorter heartbeat timeout that the
+// environment may ask for.
 func (s *session) tuning() (t payload.Tuning) {
 	if s.team.name != "" {
 		t.Team, t.Weight = s.team.name, s.team.weight

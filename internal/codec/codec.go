@@ -47,7 +47,8 @@ type Keys struct {
 
 var _ converter.PayloadCodec = &Keys{}
 
-// New returns keys of 32 bytes each. A nil one stands for no key: as the first, nothing is encrypted.
+// New returns keys of 32 bytes each. A nil one stands for no key: as the first, nothing is
+// encrypted.
 func New(keys ...[]byte) (*Keys, error) {
 	k := &Keys{all: map[string]cipher.AEAD{}}
 	for i, key := range keys {

@@ -41,8 +41,8 @@ func FromEnvironment(getenv func(string) string) (*Keys, error) {
 
 // Parse reads keys of 32 bytes each, in hexadecimal or base64, separated by commas or white space.
 // The first encrypts, the others only decrypt what was encrypted with them before. The word
-// none stands for no key, so "none,KEY" reads a key without writing with it yet. In a line, # begins a
-// comment.
+// none stands for no key, so "none,KEY" reads a key without writing with it yet. In a line, #
+// begins a comment.
 func Parse(text string) (*Keys, error) {
 	var keys [][]byte
 	for line := range strings.Lines(text) {

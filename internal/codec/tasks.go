@@ -16,12 +16,13 @@ type taskKeys struct {
 	keys *Keys
 
 	mu sync.Mutex
-	// The ids of keys by task token and by the id of a workflow's run. When recent is full it takes the
-	// place of older, so what nobody has asked for meanwhile is forgotten.
+	// The ids of keys by task token and by the id of a workflow's run. When recent is full it takes
+	// the place of older, so what nobody has asked for meanwhile is forgotten.
 	recent, older map[string]string
 }
 
-// remembered is the size at which [taskKeys.recent] is full. A worker caches at most 10,000 workflows.
+// remembered is the size at which [taskKeys.recent] is full. A worker caches at most 10,000
+// workflows.
 const remembered = 50_000
 
 func (t *taskKeys) set(name, id string) {
@@ -81,14 +82,14 @@ func keyOf(input *commonpb.Payloads) string {
 
 type keyOfCalls struct{}
 
-// WithKey returns ctx for calls of a client that are encrypted with the key that has an id, or with none,
-// whichever key encrypts otherwise.
+// WithKey returns ctx for calls of a client that are encrypted with the key that has an id, or with
+// none, whichever key encrypts otherwise.
 func WithKey(ctx context.Context, id string) context.Context {
 	return context.WithValue(ctx, keyOfCalls{}, id)
 }
 
-// answer returns a request with the key of the task that it is about, or of [WithKey], and any other as
-// it is.
+// answer returns a request with the key of the task that it is about, or of [WithKey], and any
+// other as it is.
 func (t *taskKeys) answer(ctx context.Context, request any) (any, error) {
 	about, ok := request.(proto.Message)
 	if !ok || len(t.keys.all) == 0 {

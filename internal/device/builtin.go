@@ -26,7 +26,8 @@ var cores = map[string]string{
 		"cache:q5_1=902,cache:q8_0=433",
 }
 
-// anyLine is the mean of the two kinds as they were first measured. Jobs name it, so it never changes.
+// anyLine is the mean of the two kinds as they were first measured. Jobs name it, so it never
+// changes.
 const anyLine = "block=23109/21014,f16=102/22.5,iq1_m=115/13,iq1_s=117/12.1,iq2_s=114/12.7," +
 	"iq2_xs=101/12.2,iq2_xxs=117/12.7,iq3_s=167/16.2,iq3_xxs=159/13.9,iq4_nl=46.2/9.43," +
 	"iq4_xs=73.7/10.2,mxfp4=52.5/9.01,nvfp4=90.3/26.1,q2_K=42.9/11.5,q3_K=65.6/10.6," +
@@ -46,8 +47,8 @@ func Kinds() []string { return slices.Sorted(maps.Keys(cores)) }
 const bandwidth = 40e9 / 1e12
 
 // OfKind returns an estimate for so many cores of a kind of CPU, and whether the kind is known. The
-// cores share the arithmetic evenly, but decode no faster than the memory delivers the weights. bits
-// returns the bits of a weight of a type.
+// cores share the arithmetic evenly, but decode no faster than the memory delivers the weights.
+// bits returns the bits of a weight of a type.
 func OfKind(kind string, threads int, bits func(string) float64) (Table, bool) {
 	line, ok := cores[kind]
 	if !ok {

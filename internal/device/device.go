@@ -35,8 +35,8 @@ type Table struct {
 	Block Rate `json:"block_ns"`
 	// Types has the time of a product in picoseconds a weight and token, by ggml's name of the type.
 	Types map[string]Rate `json:"types_ps"`
-	// Cache has the time of attention by ggml's name of the type of keys and values, in picoseconds for
-	// each number of the cache that a head of a generated token is multiplied with.
+	// Cache has the time of attention by ggml's name of the type of keys and values, in picoseconds
+	// for each number of the cache that a head of a generated token is multiplied with.
 	Cache map[string]float64 `json:"cache_ps,omitempty"`
 	// CardBytes is the memory of a graphics card that has its own. CPU is then the speed of the
 	// processor, which computes what has no room on the card.
@@ -91,8 +91,9 @@ func (t Table) Fixed(blocks int) objective.Times {
 	return objective.Times{Decode: int64(math.Round(t.Block.Decode * n)), Prefill: int64(math.Round(t.Block.Prefill * n))}
 }
 
-// Attention returns the nanoseconds of a generated token that is multiplied with so many numbers of a
-// cache, half of them keys. A type that the table lacks counts as [Dense]; without that it is free.
+// Attention returns the nanoseconds of a generated token that is multiplied with so many numbers of
+// a cache, half of them keys. A type that the table lacks counts as [Dense]; without that it is
+// free.
 func (t Table) Attention(keys, values string, numbers float64) int64 {
 	each := cmp.Or(t.Cache[keys], t.Cache[Dense]) + cmp.Or(t.Cache[values], t.Cache[Dense])
 	return int64(math.Round(each * numbers / 2e3))

@@ -32,7 +32,8 @@ func (t Table) Line() string {
 	return strings.Join(entries, ",")
 }
 
-// notInName matches what the name of a device does not keep in a line, which is one word for a shell.
+// notInName matches what the name of a device does not keep in a line, which is one word for a
+// shell.
 var notInName = regexp.MustCompile(`[^A-Za-z0-9.+-]+`)
 
 func (t Table) entries(prefix string) []string {
@@ -50,7 +51,8 @@ func (t Table) entries(prefix string) []string {
 	return entries
 }
 
-// IsLine reports whether a text is meant as what [Table.Line] returns, and not as the name of a file.
+// IsLine reports whether a text is meant as what [Table.Line] returns, and not as the name of a
+// file.
 func IsLine(text string) bool { return strings.HasPrefix(text, blockKey+"=") }
 
 // ParseLine reads what [Table.Line] returns.

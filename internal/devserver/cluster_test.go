@@ -68,7 +68,8 @@ func TestCluster(t *testing.T) {
 	require.Equal(t, want, runJob(t, binary, t.TempDir(), cluster...))
 }
 
-// TestClusterFaults lets as many things go wrong as PARETOPRESS_FAULTS says, to jobs on such a server.
+// TestClusterFaults lets as many things go wrong as PARETOPRESS_FAULTS says, to jobs on such a
+// server.
 func TestClusterFaults(t *testing.T) {
 	if !*onCluster || os.Getenv("PARETOPRESS_FAULTS") == "" {
 		t.Skip("make cluster-faults runs it")

@@ -283,6 +283,7 @@ func TestRuns(t *testing.T) {
 		{"trained", &flowtest.Activities{}, trained},
 		{"healed", &flowtest.Activities{}, healed},
 		{"subnets", &flowtest.Activities{}, subnets},
+		{"submitted", &flowtest.Activities{}, submitted},
 		{"queued", &flowtest.Activities{}, queued},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -330,6 +331,29 @@ func continued(r *rig, acts *flowtest.Activities) {
 	require.Equal(r.t, 5, r.run("continued", in).Steps)
 	require.Len(r.t, r.runsOf(workflows.SearchID("continued")), 3)
 	require.Len(r.t, acts.Calls(), 1+6+5*2+1+flowtest.Finalists+1)
+}
+
+// submitted is a job that comes as the input, and whose only attempt two sick machines give back.
+func submitted(r *rig, _ *flowtest.Activities) {
+	var calls atomic.Int32
+	intake := workflows.NewActivityWorker(r.client, workflows.IntakeQueue, 1)
+	intake.RegisterActivityWithOptions(func(_ context.Context, ask payload.IntakeInput) (payload.RunInput, error) {
+		if calls.Add(1) <= 2 {
+			return payload.RunInput{}, workflows.SteppedAside(errors.New("no room"))
+		}
+		in := input(ask.ID)
+		in.Tuning.Team = ask.Run.Tuning.Team
+		return in, nil
+	}, activity.RegisterOptions{Name: workflows.ActivityIntake})
+	require.NoError(r.t, intake.Start())
+	defer intake.Stop()
+	run := r.start(payload.RunInput{ID: "submitted", Job: "size: 2MB", Tuning: payload.Tuning{Attempts: 1, Team: "red"}})
+	r.await("the reason in the status", func() bool { return r.status("submitted").Aside == "no room" })
+	require.NoError(r.t, run.Get(r.ctx, nil))
+	j, err := workflows.Describe(r.ctx, r.client, "submitted")
+	require.NoError(r.t, err)
+	require.Equal(r.t, []string{"/runs/submitted", "red"}, []string{j.Run.Folder, j.Run.Tuning.Team})
+	r.saveAll(map[string]string{"compress": "submitted"})
 }
 
 func retried(r *rig, acts *flowtest.Activities) {

@@ -1,5 +1,6 @@
-// Package joblog logs what the workers of a process do: jobs that begin and end, and their steps. Every
-// record has the attribute job, the id that users know, and those of steps also step and attempt.
+// Package joblog logs what the workers of a process do: jobs that begin and end, and their steps.
+// Every record has the attribute job, the id that users know, and those of steps also step and
+// attempt.
 package joblog
 
 import (
@@ -62,7 +63,8 @@ type jobs struct {
 	log *slog.Logger
 }
 
-// ExecuteWorkflow logs on the one worker that decides the beginning, and on the one that decides the end.
+// ExecuteWorkflow logs on the one worker that decides the beginning, and on the one that decides
+// the end.
 func (j *jobs) ExecuteWorkflow(ctx workflow.Context, in *interceptor.ExecuteWorkflowInput) (any, error) {
 	info := workflow.GetInfo(ctx)
 	if info.ParentWorkflowExecution != nil {

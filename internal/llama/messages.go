@@ -160,7 +160,8 @@ type AnswerArgs struct {
 // TimeArgs add so many tokens to the text of a model that was set aside, which has At tokens.
 type TimeArgs struct{ Model, At, Tokens int }
 
-// Took is the time of a call: on the clock, and of all threads on a processor; 0 if that is not known.
+// Took is the time of a call: on the clock, and of all threads on a processor; 0 if that is not
+// known.
 type Took struct{ Wall, Processor time.Duration }
 
 // Addition adds tokens to the text in a slot.

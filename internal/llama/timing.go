@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Aside keeps the loaded model, with a context for so many tokens, until the process ends, and returns
-// its number for [Server.Time]. No model is loaded afterwards.
+// Aside keeps the loaded model, with a context for so many tokens, until the process ends, and
+// returns its number for [Server.Time]. No model is loaded afterwards.
 func (s *Server) Aside(room int, number *int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -19,8 +19,8 @@ func (s *Server) Aside(room int, number *int) error {
 	return nil
 }
 
-// Time adds tokens to the text of a model that was set aside, and returns how long it took until the
-// logits of the last one were there.
+// Time adds tokens to the text of a model that was set aside, and returns how long it took until
+// the logits of the last one were there.
 func (s *Server) Time(a TimeArgs, took *Took) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,16 +6,16 @@ import (
 	"strings"
 )
 
-// Submission is an input of workflows.Compress that holds the whole job, for schedules and for programs
-// that have no run folder. A worker with a store checks the job, fills in its defaults and makes a
-// folder for it in the store; every start gets a new one.
+// Submission is an input of workflows.Compress that holds the whole job, for schedules and for
+// programs that have no run folder. A worker with a store checks the job, fills in its defaults and
+// makes a folder for it in the store; every start gets a new one.
 //
 // Other clients may send the same as JSON, with the job as an object or as a string of YAML, which
-// includes what `paretopress run --dry-run` prints with and without --json. They may also send the job
-// alone.
+// includes what `paretopress run --dry-run` prints with and without --json. They may also send the
+// job alone.
 type Submission struct {
-	// Job has the keys of docs/job.md, and size, bpw and quick, as in {"model": "hf:owner/name", "size":
-	// "4.5GB"}. Paths are those of the workers.
+	// Job has the keys of docs/job.md, and size, bpw and quick, as in {"model": "hf:owner/name",
+	// "size": "4.5GB"}. Paths are those of the workers.
 	Job    map[string]any `json:"job"`
 	Quick  bool           `json:"quick,omitempty"`  // end with the first file
 	Team   string         `json:"team,omitempty"`   // see [Tuning]
@@ -74,8 +74,8 @@ type IntakeInput struct {
 	Start string   `json:"start"` // differs between two starts with one id
 }
 
-// HostedPrefix begins the name of a folder that lies in a store. Any worker that stays can keep a copy of
-// it and be its home.
+// HostedPrefix begins the name of a folder that lies in a store. Any worker that stays can keep a
+// copy of it and be its home.
 const HostedPrefix = "store:"
 
 // Hosted reports whether a folder lies in a store.

@@ -10,10 +10,11 @@ import (
 
 // RunInput is the input of workflows.Compress. The job itself is in the folder's job.yaml, which
 // the activities read; fields that repeat the job here are only displayed in the Temporal UI,
-// except Budget. A [Submission] is the input that needs no folder; it is read as a RunInput with Job.
+// except Budget. A [Submission] is the input that needs no folder; it is read as a RunInput with
+// Job.
 type RunInput struct {
-	// Job is a whole job as YAML or JSON, for which a worker makes a folder in its store. Of the other
-	// fields only Quick, Tuning.Team and Tuning.Weight count then.
+	// Job is a whole job as YAML or JSON, for which a worker makes a folder in its store. Of the
+	// other fields only Quick, Tuning.Team and Tuning.Weight count then.
 	Job string `json:"job,omitempty"`
 	// Store is the address of the run's store, if it has one, for clients that were not told.
 	Store  string `json:"store,omitempty"`

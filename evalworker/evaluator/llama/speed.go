@@ -15,8 +15,8 @@ import (
 	"github.com/paretopress/paretopress/model"
 )
 
-// A type is timed on a model of about so many weights. It may fit into a processor's cache, since the
-// other types push it out between its turns. A card needs larger matrices to be kept busy.
+// A type is timed on a model of about so many weights. It may fit into a processor's cache, since
+// the other types push it out between its turns. A card needs larger matrices to be kept busy.
 var (
 	cpuProbe  = probeLimit{hidden: 2048, ffn: 5632, weights: 40e6}
 	cardProbe = probeLimit{hidden: 4096, ffn: 14336, weights: 160e6}

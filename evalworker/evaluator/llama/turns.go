@@ -11,7 +11,8 @@ import (
 )
 
 // Models are timed in turns, one token each in a round, since other work slows a machine down for
-// seconds at a time: it then slows them all alike. The rounds end early once they have taken enough.
+// seconds at a time: it then slows them all alike. The rounds end early once they have taken
+// enough.
 const (
 	leastRounds = 8
 	mostRounds  = 40
@@ -89,13 +90,14 @@ func (s *Stopwatch) inTurns(ctx context.Context, turns []*turn, progress func(ro
 			t.time.Prefill = min(t.time.Prefill, each)
 		}
 	}
-	// Other programs that never pause slow all rounds alike, but take the processors from the threads.
+	// Other programs that never pause slow all rounds alike, but take the processors from the
+	// threads.
 	share := float64(s.took.Processor) / float64(s.took.Wall) / float64(s.runtime.threads)
 	return busy || !s.runtime.device.GPU && share > 0 && share < leastShare, nil
 }
 
-// undisturbed returns the time of each model from its times by round: its median share of a round, of
-// a round that takes the lower quartile of their times. Other work only ever adds time.
+// undisturbed returns the time of each model from its times by round: its median share of a round,
+// of a round that takes the lower quartile of their times. Other work only ever adds time.
 func undisturbed(rounds [][]float64) (times []float64, busy bool) {
 	totals := make([]float64, len(rounds))
 	for r, round := range rounds {
