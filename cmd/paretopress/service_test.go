@@ -60,6 +60,7 @@ func TestSubmitAndLeave(t *testing.T) {
 	submit.succeeds(t)
 	require.Contains(t, submit.err.String(), "that has the key with id ")
 	id := strings.TrimSpace(submit.out.String())
+	require.Equal(t, id+"\n", s.ask("laptop", submit.Args[1:]...))
 	require.NoError(t, errors.Join(os.RemoveAll(job[1]), os.Remove(job[3])))
 	stranger.says(t, "lacks the key of a job")
 
@@ -108,7 +109,10 @@ func TestTakeOver(t *testing.T) {
 	worker := s.on("worker", []string{"PARETOPRESS_KEY=" + testKey}, "worker", "--store", s.bucket.url, "--take-over", "1s")
 	worker.says(t, "job done")
 	checkFront(t, s.bring(s.await("desk", func(r row) bool { return r.State == "done" }).ID), want)
+	s.await("laptop", func(r row) bool { return r.State == "done" })
 	worker.kill()
+	s.ask("laptop", "front", s.out)
+	checkFront(t, s.out, want)
 	s.resume()
 	s.finish(want)
 	files, err := filepath.Glob(filepath.Join(s.out, "*.gguf"))

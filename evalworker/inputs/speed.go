@@ -36,6 +36,10 @@ func checkSpeed(r *rundir.Run, c model.Config) error {
 	if most >= r.Job.Speed {
 		return nil
 	}
+	of := ""
+	if len(r.Job.Sizes) > 1 {
+		of = " of the smallest size"
+	}
 	weights, usual := map[string]int64{}, ""
 	for u, l := range fastest {
 		name := r.Levels[u][l].Plain().String()
@@ -43,6 +47,6 @@ func checkSpeed(r *rundir.Run, c model.Config) error {
 			usual = name
 		}
 	}
-	return fault.Mark(search.ErrUnreachable, fmt.Errorf("--speed %v: the fastest mix makes %v tokens a second on this device; it has %.2f bits a weight, most of them %s, whatever that does to the answers",
-		strconv.FormatFloat(r.Job.Speed, 'f', -1, 64), math.Floor(10*most)/10, r.Space.BitsPerWeight(fastest), usual))
+	return fault.Mark(search.ErrUnreachable, fmt.Errorf("--speed %v: the fastest mix%s makes %v tokens a second on this device; it has %.2f bits a weight, most of them %s, whatever that does to the answers",
+		strconv.FormatFloat(r.Job.Speed, 'f', -1, 64), of, math.Floor(10*most)/10, r.Space.BitsPerWeight(fastest), usual))
 }

@@ -37,6 +37,9 @@ const cacheVersion = "cache/1"
 // https://github.com/ggml-org/llama.cpp/issues/27109.
 var evenTypes = []string{"f16", "q8_0", "q4_0"}
 
+// DefaultCacheTypes returns the types of llama.cpp's cache for a job that names none.
+func DefaultCacheTypes() []string { return slices.Clone(evenTypes) }
+
 // vllmTypes are vLLM's cache types: 16 bits, whichever the model has, and FP8.
 var vllmTypes = []string{"f16", level.CacheFP8}
 

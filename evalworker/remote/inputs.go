@@ -63,6 +63,15 @@ func (l *Link) describeInputs(ctx context.Context, job jobs.Run, all bool) (map[
 	return inputs, nil
 }
 
+// Contents returns a digest of the local files that a job reads, or nothing if it reads none.
+func (l *Link) Contents(ctx context.Context, job jobs.Run) (string, error) {
+	inputs, err := l.describeInputs(ctx, job, true)
+	if err != nil || len(inputs) == 0 {
+		return "", err
+	}
+	return durable.Digest(durable.EncodeJSON(inputs)), nil
+}
+
 func (l *Link) describePart(ctx context.Context, name string, isModel bool) (p inputPart, err error) {
 	if !filepath.IsAbs(name) {
 		return inputPart{Name: name}, nil

@@ -18,6 +18,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/hub"
+	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -36,9 +37,6 @@ func (s *session) bringRun(cmd *cobra.Command, args []string) error {
 	}
 	ctx := cmd.Context()
 	if _, folder, err := s.complete(args[0]); err == nil {
-		if stopReason(folder) != stateDetached {
-			return nil
-		}
 		return s.catchUp(ctx, folder)
 	}
 	if _, err := os.Stat(args[0]); err == nil || args[0] == jobs.Builtin || hub.IsRef(hub.Find(args[0])) {
@@ -57,7 +55,7 @@ func (s *session) bringRun(cmd *cobra.Command, args []string) error {
 	case errors.Is(err, fs.ErrNotExist) && cmd.Name() != "front":
 		return fmt.Errorf("%s has no result yet; see: paretopress jobs show %[1]s%s", args[0], s.serverFlags())
 	case err == nil && result.Partial && result.Ended != payload.EndedQuick && cmd.Name() != "front":
-		s.say("warning %s is not done, and this is its best so far; to wait for its end: paretopress jobs watch %[1]s%s", args[0], s.serverFlags())
+		s.say("warning %s is not done, and this is its best so far; see: paretopress jobs show %[1]s%s", args[0], s.serverFlags())
 		s.unfinished = true
 	}
 	args[0] = folder
@@ -122,8 +120,35 @@ func (s *session) bring(ctx context.Context, journal string, inputs bool, produc
 	return r.Folder, r.Pull(ctx, product)
 }
 
-// catchUp gives a run folder what other machines have done to its run.
+// wentOn reports whether the run in a folder has gone on in its store: it was handed over, or its
+// server says that workers have taken it over.
+func (s *session) wentOn(ctx context.Context, folder string) bool {
+	if stopReason(folder) == stateDetached {
+		return true
+	}
+	id, err := jobs.ReadID(folder)
+	_, unkept := os.Stat(filepath.Join(folder, jobdir.Journal))
+	there := *s
+	if done, _ := finished(folder); done || err != nil || unkept != nil || there.useJobServer(folder) != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, glanceTime)
+	defer cancel()
+	b, err := there.connect(ctx)
+	if err != nil {
+		return false
+	}
+	defer b.close(s)
+	j, err := workflows.Describe(ctx, b.client, id)
+	return err == nil && payload.Hosted(j.Run.Folder)
+}
+
+// catchUp gives a run folder what workers have done to its run in the store. A folder that is still
+// the home of its run is left alone, since another command may be at work in it.
 func (s *session) catchUp(ctx context.Context, folder string) error {
+	if !s.wentOn(ctx, folder) {
+		return nil
+	}
 	if err := s.openStore(ctx, folder); err != nil || s.remote == nil {
 		return err
 	}
@@ -210,7 +235,8 @@ func (s *session) printHosted(id string, st payload.Status) error {
 	}
 	s.printf("run     %s is done\n", id)
 	for _, f := range st.Files {
-		s.printf("file    %s  %s: paretopress export %s %s --out .%s\n", filepath.Base(f.Path), megabytes(f.Bytes), jobs.ShellWord(id), f.ID, s.serverFlags())
+		name := filepath.Base(f.Path)
+		s.printf("file    %s: paretopress export %s %s --out %s%s\n", megabytes(f.Bytes), jobs.ShellWord(id), f.ID, jobs.ShellWord(name), s.serverFlags())
 	}
 	s.printf("front   paretopress front %s%s\n", jobs.ShellWord(id), s.serverFlags())
 	return nil

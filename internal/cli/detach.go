@@ -60,20 +60,20 @@ func (s *session) detachEarly(ctx context.Context, flags *pflag.FlagSet, rf runF
 	if err != nil {
 		return false, err
 	}
-	key, err := job.Key()
-	if err != nil {
-		return false, err
-	}
-	name := runName(job)
-	if job.Memory != "" {
-		name += "-" + job.Memory
-	}
-	id, _, err := s.known(name, key)
-	if err != nil {
-		return false, err
-	}
 	w := s.workbench()
 	defer func() { _ = w.Close() }()
+	key, err := job.Key()
+	contents, e := w.Link().Contents(ctx, job)
+	if err = cmp.Or(err, e); err != nil {
+		return false, err
+	}
+	id, _, err := s.known(runName(job), append(key, contents...)) // a changed file makes another job
+	if err != nil {
+		return false, err
+	}
+	if folder, running, err := b.running(ctx, id); err != nil || running && !payload.Hosted(folder) {
+		return false, cmp.Or(err, usagef("%s is at work in %s; that machine hands it over with: paretopress run --resume --detach --out %[2]s", id, jobs.ShellWord(folder)))
+	}
 	journal, err := w.Link().Submit(ctx, id, "", job, s.tuning())
 	if err != nil {
 		return false, err
@@ -83,7 +83,7 @@ func (s *session) detachEarly(ctx context.Context, flags *pflag.FlagSet, rf runF
 	if err := s.startHosted(ctx, b, in); err != nil {
 		return false, err
 	}
-	return true, s.printDetached(ctx, b, id, in.Folder)
+	return true, s.printDetached(ctx, b, id, in.Folder, job.Files())
 }
 
 // startHosted starts a hosted run, unless it is at work or done.
@@ -96,8 +96,6 @@ func (s *session) startHosted(ctx context.Context, b *backend, in payload.RunInp
 	switch same := last.Run.Folder == in.Folder; {
 	case err != nil:
 		return err
-	case last.Status == enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING && !same:
-		return usagef("%s is at work on other files, in another folder or with another key; wait for it, or end it: paretopress jobs cancel %[1]s%s", in.ID, s.serverFlags())
 	case last.Status == enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING:
 		s.say("this job is at work already")
 		return nil
@@ -171,22 +169,32 @@ func (s *session) detachFolder(ctx context.Context, p plan, quick bool) error {
 	if _, err := workflows.StartAnew(ctx, b.client, in); err != nil {
 		return err
 	}
-	return errors.Join(markStopped(p.folder, stateDetached), s.printDetached(ctx, b, p.id, in.Folder))
+	return errors.Join(markStopped(p.folder, stateDetached), s.printDetached(ctx, b, p.id, in.Folder, p.job.Files()))
 }
 
 // hostedInput returns the input of the workflow of a run whose folder is a journal in the store.
 func (s *session) hostedInput(ctx context.Context, b *backend, journal, id string, job jobs.Run) payload.RunInput {
 	in := evalworker.RunInput(payload.HostedPrefix+journal, id, job)
+	in.Target = targetOf(job)
 	in.Store, in.Attributes, in.Tuning = s.storeAddress(), b.attributes(ctx), s.tuning()
 	in.Tuning.Queues = payload.Queues{Home: workflows.HostQueue(s.remote.Store.ID()), Pool: workflows.PoolQueue(s.remote.Store.ID())}
 	return in
 }
 
-// printDetached prints the id of a job that was handed over.
-func (s *session) printDetached(ctx context.Context, b *backend, id, folder string) error {
+// printDetached prints the id of a job that was handed over, and how to get its files.
+func (s *session) printDetached(ctx context.Context, b *backend, id, folder string, files []jobs.File) error {
 	s.warnWithoutWorkers(ctx, b, payload.Hosted(folder))
+	if !payload.Hosted(folder) {
+		s.say("folder  %s: without --store, the workers need this machine's disk, and the files come there", folder)
+	}
 	s.say("watch   paretopress jobs watch %s%s", id, s.serverFlags())
-	s.say("file    paretopress export %s best --out .%s%s", id, s.serverFlags(), s.storeFlags())
+	for _, f := range files {
+		point := "best"
+		if f.Bytes > 0 {
+			point = "size=" + f.Size
+		}
+		s.say("file    paretopress export %s %s --out %s%s%s", id, point, jobs.ShellWord(f.Name), s.serverFlags(), s.storeFlags())
+	}
 	if s.json {
 		return s.printJSON(map[string]string{"run": id, "folder": folder})
 	}
@@ -276,5 +284,5 @@ func (s *session) resumeStored(ctx context.Context, b *backend, id string) (bool
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", id, err)
 	}
-	return true, s.printDetached(ctx, b, id, in.Folder)
+	return true, s.printDetached(ctx, b, id, in.Folder, nil)
 }

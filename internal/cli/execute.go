@@ -82,7 +82,7 @@ func (s *session) execute(ctx context.Context, rf runFlags, k jobKind, p jobLoca
 		return err
 	}
 	if rf.detach {
-		return s.printDetached(ctx, b, p.id, p.folder)
+		return s.printDetached(ctx, b, p.id, p.folder, nil)
 	}
 	began := time.Now()
 	s.say("%-7s %s", k.name, p.id)

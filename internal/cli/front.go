@@ -446,12 +446,16 @@ type answerReport struct {
 	KL    *float64 `json:"kl,omitempty"`
 	KLErr *float64 `json:"kl_stderr,omitempty"`
 	NLL   *float64 `json:"nll,omitempty"`
+	Speed float64  `json:"tokens_per_s,omitempty"` // the forecast for the job's device
 }
 
 // answersOf lists the answers of a front.
 func answersOf(front front.Front) (all []answerReport) {
 	for _, m := range front.Answers() {
 		a := answerReport{ID: m.ID, Bytes: m.Bytes}
+		if m.Decode > 0 {
+			a.Speed = 1e9 / float64(m.Decode)
+		}
 		if h := m.HeldOut; h != nil {
 			a.KL, a.KLErr, a.NLL = &h.KL.Value, &h.KL.Error, &h.NLL.Value
 		}

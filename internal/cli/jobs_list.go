@@ -130,7 +130,11 @@ func (s *session) jobsList(ctx context.Context) error {
 		if r.Kind != runKind.command {
 			space, target = r.Kind, r.Method
 		}
-		cells = append(cells, []string{r.ID, r.State, r.Phase, r.Model, space, target, count(r.Tokens) + "/" + count(r.Budget), clock(r.Started), clock(r.Ended),
+		tokens := count(r.Tokens) + "/" + count(r.Budget)
+		if r.Elsewhere && r.Tokens == 0 && !r.Ended.IsZero() { // the server does not say
+			tokens = ""
+		}
+		cells = append(cells, []string{r.ID, r.State, r.Phase, r.Model, space, target, tokens, clock(r.Started), clock(r.Ended),
 			r.Team, strings.Join(r.Workers, ",")}[:len(head)])
 	}
 	table(s.Stdout, head, cells)
@@ -210,10 +214,7 @@ func readRow(id, folder string) (jobRow, error) {
 	if err != nil {
 		return row, err
 	}
-	row.Model, row.Space, row.Target, row.Budget = job.ModelName(), job.Space, job.Target, job.Budget
-	if job.Memory != "" {
-		row.Target = "memory=" + job.Memory
-	}
+	row.Model, row.Space, row.Target, row.Budget = job.ModelName(), job.Space, targetOf(job), job.Budget
 	front, err := front.Read(folder)
 	switch {
 	case errors.Is(err, os.ErrNotExist):

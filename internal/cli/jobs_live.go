@@ -113,6 +113,9 @@ func (b *backend) liveRow(ctx context.Context, row *jobRow) error {
 		return err
 	}
 	row.Team = j.Run.Tuning.Team
+	if payload.Hosted(j.Run.Folder) && !row.Elsewhere && !row.done() { // workers have taken it over
+		row.State = stateDetached
+	}
 	if j.Status != enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING {
 		b.endedRow(ctx, j, row)
 		return nil

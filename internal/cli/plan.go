@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -56,9 +57,6 @@ func (s *session) planRun(ctx context.Context, flags *pflag.FlagSet, rf runFlags
 		return plan{}, err
 	}
 	name := runName(job)
-	if job.Memory != "" {
-		name += "-" + job.Memory
-	}
 	if job, err = s.asBegun(name, job, rf.out); err != nil {
 		return plan{}, err
 	}
@@ -100,10 +98,21 @@ func (s *session) planRun(ctx context.Context, flags *pflag.FlagSet, rf runFlags
 
 // runName returns what the id of a run begins with.
 func runName(job jobs.Run) string {
-	if job.Target == "" {
-		return job.Name
+	if aim := cmp.Or(job.Target, job.Memory); aim != "" {
+		return job.Name + "-" + aim
 	}
-	return job.Name + "-" + job.Target
+	return job.Name
+}
+
+// targetOf returns what lists of jobs say that a run is after.
+func targetOf(job jobs.Run) string {
+	switch {
+	case job.Memory != "":
+		return "memory=" + job.Memory
+	case len(job.Sizes) > 1:
+		return "size=" + strings.Join(job.Sizes, ",")
+	}
+	return job.Target
 }
 
 // runKey returns the key of the run in a folder.

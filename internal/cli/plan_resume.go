@@ -164,10 +164,9 @@ func (s *session) sameJob(ctx context.Context, p *plan, given jobs.Run, keys []s
 		return err
 	}
 	if given.Device == deviceHere && p.job.OnDevice() { // with the times that it began with
-		given.Device = p.job.Device
+		given.Device, s.deviceIsHere = p.job.Device, true
 	} else if t, err := namedDevice(given.Device); err == nil {
 		given.Device = t.Line()
-		s.otherDevice = true
 	}
 	others, err := differences(p.job.Named(p.folder), given, keys)
 	if err != nil || len(others) == 0 {
@@ -196,7 +195,9 @@ func differences(was, now jobs.Run, keys []string) (others []string, err error) 
 		return strings.ReplaceAll(strings.Trim(fmt.Sprint(v), "[]"), " ", ",")
 	}
 	for _, key := range keys {
-		if a, b := values[0][key], values[1][key]; !reflect.DeepEqual(a, b) {
+		if a, b := values[0][key], values[1][key]; key == "device" && was.OnDevice() && a != b { // a long line
+			others = append(others, "other times than those of --device")
+		} else if !reflect.DeepEqual(a, b) {
 			others = append(others, fmt.Sprintf("--%s %s, not %s", key, text(a), text(b)))
 		}
 	}

@@ -146,12 +146,10 @@ func (s *session) run(ctx context.Context, flags *pflag.FlagSet, rf runFlags) er
 	if err := p.noteModels(); err != nil {
 		return err
 	}
-	if done, _ := finished(p.folder); p.exists && !done { // workers may have gone on with it
+	if p.exists {
 		if err := s.catchUp(ctx, p.folder); err != nil {
 			return err
 		}
-	}
-	if p.exists {
 		if names := evalworker.ReplacedFiles(p.folder); len(names) > 0 {
 			return fmt.Errorf("%s is not the file that the run wrote: move it away, and the same command writes it again", filepath.Join(p.folder, names[0]))
 		}

@@ -23,7 +23,7 @@ type fileTiming struct {
 // timeFiles times the GGUF files of a run that has just ended, if they are meant for this machine
 // and it has llama.cpp. Files that cannot be timed have their forecast.
 func (s *session) timeFiles(ctx context.Context, p plan, f front.Front) {
-	if s.json || s.otherDevice || p.job.Deployable != jobs.DeployableGGUF || p.job.Model == jobs.Builtin && !p.job.OnDevice() {
+	if s.json || p.job.OnDevice() && !s.deviceIsHere || p.job.Deployable != jobs.DeployableGGUF || p.job.Model == jobs.Builtin && !p.job.OnDevice() {
 		return
 	}
 	s.timings = map[string]fileTiming{}

@@ -5,6 +5,7 @@
 package device
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -106,10 +107,12 @@ func Read(name string) (t Table, err error) {
 		return t, err
 	}
 	if data, err = plaintext.Decode(data); err == nil { // PowerShell writes UTF-16
-		err = json.Unmarshal(data, &t)
+		d := json.NewDecoder(bytes.NewReader(data))
+		d.DisallowUnknownFields() // a misspelt time would count as none
+		err = d.Decode(&t)
 	}
-	if err != nil || t.Types == nil {
-		return t, fmt.Errorf("%s is not what paretopress bench --types --json prints", name)
+	if err != nil && t.Version <= Version || t.Types == nil {
+		return t, fmt.Errorf("%s is not what paretopress bench --types --json prints: %v", name, cmp.Or(err, errors.New("it has no types_ps")))
 	}
 	if t.Version != Version {
 		return t, fmt.Errorf("%s has format version %d, this program reads %d", name, t.Version, Version)

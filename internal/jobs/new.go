@@ -22,6 +22,9 @@ func (j *Run) SetNew(fast bool) {
 		}
 		set(&j.QuantMethod, QuantCD)
 	}
+	if j.Speed > 0 && j.Space == "" && len(j.Bits) == 0 && j.Group == 0 {
+		set(&j.Deployable, DeployableGGUF)
+	}
 	unlimited := j.Budget == 0 && j.Time == 0
 	j.SetDefaults()
 	if unlimited && j.Method == MethodGuided {
