@@ -72,7 +72,7 @@ bugs: ## whether the tests still catch the bugs of .ci/bugs, each put back in tu
 	GO=$(GO) .ci/mutate $(BUGS)
 
 FAULTS ?= 200
-faults: ## 200 faults on runs on several machines: kills, cuts, a bucket that fails, full disks, lost folders (20 minutes)
+faults: ## 200 faults on runs on several machines: kills, cuts, a bucket that fails, full disks, lost folders (15 minutes)
 	PARETOPRESS_FAULTS=$(FAULTS) $(GO) test ./cmd/paretopress -run 'TestFaults|TestHosts' -timeout 90m -v
 
 # Left out are what takes minutes under emulation and the test that executes its own binary.

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -19,6 +20,8 @@ type Pace struct {
 	// Limit is the most that an answer may take. If it is 0, the answer is the fastest candidate that
 	// costs no more than the cheapest one does within the noise.
 	Limit int64
+	// Tie is that noise, as a share of the cost of at most [TieShare]; 0: TieShare.
+	Tie float64
 	// Front adds, to a search of the whole front, candidates of some sizes that give up quality for
 	// speed.
 	Front bool
@@ -201,7 +204,7 @@ func (g *guided) pace(p Pace, costs [][]float64, asked int) error {
 		}
 	}
 	for i, r := range g.Rungs {
-		if err := add(r.Target, TieShare, i >= len(g.Rungs)-asked); err != nil {
+		if err := add(r.Target, cmp.Or(p.Tie, TieShare), i >= len(g.Rungs)-asked); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,8 @@
 // workers, the order in which they finish, retries, pauses or crashes.
 //
 // The caller provides at least one worker made by [NewWorker], activities registered under the
-// names of this package on [EvalQueue], and a folder path that is valid on every worker.
+// names of this package on [EvalQueue], and a folder path that is valid on every worker. A
+// program without folders hands [Compress] a [payload.Submission], for workers that have a store.
 //
 // Code here is replayed from history, so it reads no clock but [workflow.Now], uses no random
 // numbers and ranges over no map. The tests replay the recorded histories in testdata, and

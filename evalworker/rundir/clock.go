@@ -45,8 +45,16 @@ func (r *Run) pace(target search.Target) *search.Pace {
 	}
 	pace, _ := r.Clock.Pace(r.BytesOf(target), r.Job.Speed)
 	pace.Front = slices.Contains(r.Job.Objectives, objective.Decode.Name)
+	if !r.Job.OnDevice() {
+		pace.Tie = anyTie
+	}
 	return &pace
 }
+
+// anyTie is [search.Pace.Tie] for a job that has not asked for speed. Other texts show more of a
+// difference than the prices do: for SmolLM2-135M in 75 MB, 3 % of the price were 15 % of the KL on
+// documentation, and 1 % were 7 %, with more than half of the speed gained.
+const anyTie = 0.01
 
 // BytesOf returns about how many bytes a target of a size or of bits allows, and 0 for others.
 func (r *Run) BytesOf(t search.Target) (bytes float64) {
