@@ -47,7 +47,7 @@ type service struct {
 	sick  error         // why it takes no tasks; nil: it does
 	well  chan struct{} // closed while it does
 	until time.Time     // of the next look
-	pause time.Duration // doubles with each relapse, until a task succeeds
+	pause time.Duration // grows with each relapse, until a task succeeds
 }
 
 func newService(s Service, examine func(context.Context) error) *service {
@@ -102,7 +102,7 @@ func (s *service) stepAside(why error) {
 		s.well = make(chan struct{})
 		s.Log.Error("this machine steps aside and looks again later", "error", why.Error())
 	}
-	s.sick, s.until, s.pause = why, time.Now().Add(s.pause), min(2*s.pause, mostAside)
+	s.sick, s.until, s.pause = why, time.Now().Add(s.pause), min(4*s.pause, mostAside)
 }
 
 // trouble returns why the machine takes no tasks, or nil.

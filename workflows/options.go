@@ -77,7 +77,7 @@ func do[R any](ctx workflow.Context, t payload.Tuning, name, summary string, in 
 // activity: another one may.
 func attempt[R any](ctx workflow.Context, t payload.Tuning, name, summary string, attempts int, in any) (R, error) {
 	ctx = activity(ctx, t, name, summary, attempts)
-	for unknown, pause := 1, time.Second; ; {
+	for unknown, pause := 1, time.Second/4; ; {
 		var out R
 		err := workflow.ExecuteActivity(ctx, name, in).Get(ctx, &out)
 		noteAside(ctx, err)

@@ -314,6 +314,7 @@ func (s *session) serve(ctx context.Context, o devserver.Options, slots, threads
 func (s *session) startWorkers(b *backend, slots, threads int) error {
 	o := s.options()
 	o.Slots, o.Threads = slots, threads
+	o.Hub.Verify = s.daemon != nil && s.remote != nil // a damaged model would fail the jobs of others
 	var w *evalworker.Worker
 	var err error
 	if s.remote == nil {

@@ -333,12 +333,12 @@ func continued(r *rig, acts *flowtest.Activities) {
 	require.Len(r.t, acts.Calls(), 1+6+5*2+1+flowtest.Finalists+1)
 }
 
-// submitted is a job that comes as the input, and whose only attempt two sick machines give back.
+// submitted is a job that comes as the input, and whose only attempt sick machines give back.
 func submitted(r *rig, _ *flowtest.Activities) {
 	var calls atomic.Int32
 	intake := workflows.NewActivityWorker(r.client, workflows.IntakeQueue, 1)
 	intake.RegisterActivityWithOptions(func(_ context.Context, ask payload.IntakeInput) (payload.RunInput, error) {
-		if calls.Add(1) <= 2 {
+		if calls.Add(1) <= 3 {
 			return payload.RunInput{}, workflows.SteppedAside(errors.New("no room"))
 		}
 		in := input(ask.ID)

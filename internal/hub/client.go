@@ -19,6 +19,8 @@ type Client struct {
 	// Hold keeps weights from being downloaded: Fetch then returns a [*Lacking] for a model in Hugging
 	// Face's layout whose weights the cache lacks. Files that a reference names are downloaded.
 	Hold bool
+	// Verify has every fetch read the cached files, and download those again that are damaged.
+	Verify bool
 
 	getenv func(string) string
 	http   *http.Client
@@ -86,6 +88,12 @@ func (c *Client) Fetch(ctx context.Context, ref Ref, report func(Progress)) (Mod
 	}
 	f := &fetch{Client: c, ref: ref, report: report}
 	m, err := f.run(ctx)
+	if err == nil && c.Verify {
+		var dropped bool
+		if dropped, err = f.dropDamaged(m); dropped && err == nil {
+			m, err = f.run(ctx)
+		}
+	}
 	if err != nil {
 		return Model{}, fmt.Errorf("hub: %s: %w", ref.Repo(), err)
 	}

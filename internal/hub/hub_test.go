@@ -2,6 +2,7 @@ package hub
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 	"maps"
 	"os"
@@ -11,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/paretopress/paretopress/internal/hub/hubtest"
 )
@@ -376,5 +379,20 @@ func TestUnreachable(t *testing.T) {
 	wantError(t, err, false, "o/new", "tried 5 times")
 	if len(w.slept) != maxTries-1 || w.slept[0] != time.Second || w.slept[3] != 8*time.Second {
 		t.Errorf("it waited %v", w.slept)
+	}
+}
+
+func TestVerify(t *testing.T) {
+	w, _ := newTestHub(t)
+	m, err := w.Fetch(t.Context(), parse(t, "hf:o/n"), nil)
+	require.NoError(t, err)
+	w.Verify = true
+	for _, name := range []string{"model.safetensors", "config.json"} {
+		path := filepath.Join(m.Path, name)
+		whole := read(t, path)
+		require.NoError(t, errors.Join(os.Chmod(path, 0o644), os.WriteFile(path, []byte("?"+whole[1:]), 0o644)))
+		_, err = w.Fetch(t.Context(), m.Ref, nil)
+		require.NoError(t, err)
+		require.Equal(t, whole, read(t, path), name)
 	}
 }

@@ -46,18 +46,22 @@ func openPart(b blob, write func(*os.File, []byte) (int, error)) (*part, error) 
 }
 
 // begin starts the hash.
-func (p *part) begin() {
-	p.size, p.hashes = 0, nil
+func (p *part) begin() { p.size, p.hashes = 0, hashesFor(p.b.etag, p.b.size) }
+
+// hashesFor returns the hashes of which one gives the tag of a file of some size; none if the tag
+// is no hash.
+func hashesFor(tag string, size int64) []hash.Hash {
 	git := func(h hash.Hash) hash.Hash { // git hashes a header and the content
-		_, _ = fmt.Fprintf(h, "blob %d\x00", p.b.size)
+		_, _ = fmt.Fprintf(h, "blob %d\x00", size)
 		return h
 	}
-	switch known := hexadecimal.MatchString(p.b.etag); {
-	case known && len(p.b.etag) == 2*sha256.Size: // a large file, or a small one of a repository with long hashes
-		p.hashes = []hash.Hash{sha256.New(), git(sha256.New())}
-	case known && len(p.b.etag) == 2*sha1.Size:
-		p.hashes = []hash.Hash{git(sha1.New())}
+	switch known := hexadecimal.MatchString(tag); {
+	case known && len(tag) == 2*sha256.Size: // a large file, or a small one of a repository with long hashes
+		return []hash.Hash{sha256.New(), git(sha256.New())}
+	case known && len(tag) == 2*sha1.Size:
+		return []hash.Hash{git(sha1.New())}
 	}
+	return nil
 }
 
 // hashWriter returns a writer that hashes bytes.
