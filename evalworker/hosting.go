@@ -75,9 +75,6 @@ func inFolder[I, O any](ctx context.Context, a *Activities, in I, do func(contex
 		result, err := do(ctx, here, report)
 		return errors.Join(err, recode(result, &out, r.Folder, payload.HostedPrefix+name))
 	})
-	if err == nil { // the journal is the only folder, so the step counts only if the store is still there
-		err = link.Ping(ctx)
-	}
 	return out, err
 }
 

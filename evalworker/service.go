@@ -161,7 +161,7 @@ func (s *service) judge(ctx context.Context, err error) error {
 		return nil
 	}
 	if !errors.Is(err, errSick) {
-		if !ofMachine(err, activity.GetInfo(ctx).ActivityType.Name) && s.examine(ctx) == nil {
+		if !ofMachine(err, activity.GetInfo(ctx).ActivityType.Name) && s.trouble() == nil && s.examine(ctx) == nil {
 			return classify(fmt.Errorf("%w (on %s)", err, remote.Hostname()))
 		}
 		s.stepAside(err)

@@ -203,11 +203,12 @@ func TestDriveAway(t *testing.T) {
 	require.NoError(t, os.Mkdir(drive, 0o755))
 	s.bucket.url = drive
 	worker := s.work(0)
+	s.workers = []*program{worker}
 	s.detach(smallJob)
 	worker.says(t, "step=Advance")
 	require.NoError(t, worker.Process.Signal(syscall.SIGSTOP)) // a mount point is never missing in between
 	require.NoError(t, errors.Join(os.Rename(drive, drive+".away"), os.MkdirAll(drive, 0o755), worker.Process.Signal(syscall.SIGCONT)))
 	worker.says(t, "steps aside")
-	require.NoError(t, errors.Join(os.Rename(drive, drive+".empty"), os.RemoveAll(drive), os.Rename(drive+".away", drive)))
+	require.Eventually(t, func() bool { return os.RemoveAll(drive) == nil && os.Rename(drive+".away", drive) == nil }, time.Second, time.Millisecond)
 	s.finish(referenceFront(t))
 }

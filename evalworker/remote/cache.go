@@ -124,8 +124,5 @@ func (l *Link) Examine(ctx context.Context) error {
 	if err := durable.Write(filepath.Join(l.config.Cache, ".examined"), nil); err != nil {
 		return err
 	}
-	return l.Ping(ctx)
+	return l.config.Store.Ping(ctx)
 }
-
-// Ping is [store.Store.Ping] for the store of a link that has one.
-func (l *Link) Ping(ctx context.Context) error { return l.config.Store.Ping(ctx) }

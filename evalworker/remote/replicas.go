@@ -60,13 +60,7 @@ func (l *Link) replica(ctx context.Context, folder, name string, inputs bool) (*
 	r := kept.(*Replica)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	same := r.journal.Began.Equal(h.Began) // unless it was removed, and the job handed over again
-	if same && r.journal.next > 0 {        // or the last entry went into the mount point of a drive that was away
-		if same, err = l.config.Store.Has(ctx, entryName(name, r.journal.next-1)); err != nil {
-			return nil, err
-		}
-	}
-	if !same {
+	if !r.journal.Began.Equal(h.Began) { // it was removed, and the job handed over again
 		r.journal, r.have = journal{Header: h}, map[string]string{}
 		if err := os.RemoveAll(folder); err != nil {
 			return nil, err

@@ -13,6 +13,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -167,7 +168,7 @@ func (s *Store) Put(ctx context.Context, name string, data []byte) error {
 // and in services without conditional writes, where the last may win. The name consists of
 // lower-case letters, digits, dots and slashes.
 func (s *Store) Claim(ctx context.Context, name string, data []byte) ([]byte, error) {
-	err := s.patiently(ctx, "write "+name, func(ctx context.Context) error {
+	err := s.write(ctx, name, func(ctx context.Context) error {
 		if s.dir != "" { // where the library looks first and writes then
 			err := durable.Publish(filepath.Join(s.dir, filepath.FromSlash(name)), data)
 			if err == nil || errors.Is(err, durable.ErrConflict) {
@@ -213,7 +214,7 @@ func (s *Store) put(ctx context.Context, name string, once bool, content func() 
 			return err
 		}
 	}
-	return s.patiently(ctx, "write "+name, func(ctx context.Context) error {
+	return s.write(ctx, name, func(ctx context.Context) error {
 		from, err := content()
 		if err != nil {
 			return err
@@ -295,7 +296,7 @@ func (s *Store) Entries(ctx context.Context, prefix string) (list []Entry, err e
 func (s *Store) Ping(ctx context.Context) error {
 	marked, err := s.Has(ctx, aboutName)
 	if err == nil && !marked {
-		return fault.Mark(ErrUnavailable, fmt.Errorf("store %s is empty; is its drive mounted? If it was emptied on purpose, any command with --store begins it anew", s.name))
+		return fault.Mark(ErrUnavailable, s.errEmpty())
 	}
 	return err
 }
@@ -384,6 +385,26 @@ func (s *Store) there() error {
 		return errors.New("its folder is not there; is the drive connected?")
 	}
 	return nil
+}
+
+// write carries out a request that writes an object. A folder without its mark may be the mount
+// point of a drive that is away, where the object would be lost; the error then wraps
+// [ErrNotFound].
+func (s *Store) write(ctx context.Context, name string, request func(context.Context) error) error {
+	marked := func() error {
+		if _, err := os.Stat(filepath.Join(s.dir, aboutName)); s.dir == "" || name == aboutName || err == nil || s.there() != nil {
+			return nil
+		}
+		return fault.Mark(ErrNotFound, s.errEmpty())
+	}
+	if err := marked(); err != nil {
+		return err
+	}
+	return cmp.Or(s.patiently(ctx, "write "+name, request), marked())
+}
+
+func (s *Store) errEmpty() error {
+	return fmt.Errorf("store %s is empty; is its drive mounted? If it was emptied on purpose, any command with --store begins it anew", s.name)
 }
 
 // patiently carries out a request, again if it fails for a reason that may pass.
