@@ -13,8 +13,8 @@ import (
 
 	"go.temporal.io/sdk/activity"
 
-	"github.com/paretopress/paretopress/evalworker/remote"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/internal/store"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -162,11 +162,11 @@ func (s *service) judge(ctx context.Context, err error) error {
 	}
 	if !errors.Is(err, errSick) {
 		if !ofMachine(err, activity.GetInfo(ctx).ActivityType.Name) && s.trouble() == nil && s.examine(ctx) == nil {
-			return classify(fmt.Errorf("%w (on %s)", err, remote.Hostname()))
+			return classify(fmt.Errorf("%w (on %s)", err, machine.Name()))
 		}
 		s.stepAside(err)
 	}
-	return workflows.SteppedAside(fmt.Errorf("%s has stepped aside: %w", remote.Hostname(), err))
+	return workflows.SteppedAside(fmt.Errorf("%s has stepped aside: %w", machine.Name(), err))
 }
 
 // ofMachine reports whether an error of an activity would not have happened on a healthy machine.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/internal/store"
 )
 
@@ -50,14 +51,14 @@ type file struct {
 // each score.
 const smallFile = 4 << 10
 
-// JournalName returns the name of a journal of the run with an id. start tells it from the others
+// journalName returns the name of a journal of the run with an id. start tells it from the others
 // of that id.
-func JournalName(id, start string) string { return idPrefix(id) + store.SHA256([]byte(start))[:12] }
+func journalName(id, start string) string { return idPrefix(id) + store.SHA256([]byte(start))[:12] }
 
 func idPrefix(id string) string { return store.SHA256([]byte(id))[:12] + "." }
 
-// journalName matches what [JournalName] returns.
-var journalName = regexp.MustCompile(`^[0-9a-f]{12}\.[0-9a-f]{12}$`)
+// validName matches what [journalName] returns.
+var validName = regexp.MustCompile(`^[0-9a-f]{12}\.[0-9a-f]{12}$`)
 
 func entryName(journal string, n int) string {
 	return fmt.Sprintf("%s%s/%08d", journalsPrefix, journal, n)
@@ -74,7 +75,7 @@ func (m *Config) readJSON(ctx context.Context, name string, into any) error {
 
 // Header reads the header of a journal.
 func (m *Config) Header(ctx context.Context, name string) (h Header, err error) {
-	if !journalName.MatchString(name) {
+	if !validName.MatchString(name) {
 		return h, fault.Job("%q is not the name of a folder in a store", name)
 	}
 	if err = m.readJSON(ctx, headersPrefix+name, &h); errors.Is(err, store.ErrNotFound) {
@@ -150,7 +151,7 @@ func (j *journal) add(e entry) error {
 
 // claim adds an entry, and reports whether it has: not if another machine was faster.
 func (j *journal) claim(ctx context.Context, m *Config, files map[string]file) (bool, error) {
-	e := entry{At: time.Now().UTC(), By: Hostname(), Files: files}
+	e := entry{At: time.Now().UTC(), By: machine.Name(), Files: files}
 	mine := durable.EncodeJSON(e)
 	there, err := m.Store.Claim(ctx, entryName(j.Name, j.next), mine)
 	if err != nil || string(there) != string(mine) {

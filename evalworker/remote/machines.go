@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -48,12 +49,6 @@ type sighting struct {
 	alive bool      // it has been renewed since somebody looked first, or is of the last seconds
 }
 
-// Hostname names this machine in messages.
-func Hostname() string {
-	host, _ := os.Hostname() // informative only
-	return host
-}
-
 // Seat returns a name to announce a worker under, until leave is called. A worker that is started
 // again gets the name that it had, so it replaces an announcement that nobody withdrew.
 func (l *Link) Seat() (name string, leave func()) {
@@ -61,7 +56,7 @@ func (l *Link) Seat() (name string, leave func()) {
 		lock := filepath.Join(l.config.Cache, fmt.Sprint(".worker-", n))
 		unlock, err := durable.TryLock(lock)
 		if err == nil {
-			return durable.Digest([]byte(Hostname()), []byte(lock))[:16], unlock
+			return durable.Digest([]byte(machine.Name()), []byte(lock))[:16], unlock
 		}
 		if !errors.Is(err, durable.ErrLocked) {
 			break
@@ -72,7 +67,7 @@ func (l *Link) Seat() (name string, leave func()) {
 
 // Announce says what this process can do for runs with a store.
 func (l *Link) Announce(name string) error {
-	a := announcement{payload.Machine{Host: Hostname(), Slots: l.host.Options.Slots, Threads: l.host.Options.Threads, Card: l.config.Card, Speed: float64(l.rate.Load())}, time.Now().UnixNano()}
+	a := announcement{payload.Machine{Host: machine.Name(), Slots: l.host.Options.Slots, Threads: l.host.Options.Threads, Card: l.config.Card, Speed: float64(l.rate.Load())}, time.Now().UnixNano()}
 	for by := range l.host.Options.Evaluators {
 		a.Evaluators = append(a.Evaluators, by)
 	}

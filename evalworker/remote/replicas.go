@@ -175,7 +175,7 @@ func (l *Link) begin(ctx context.Context, folder string, h Header, start func(in
 	if err != nil {
 		return "", err
 	}
-	h.Name = JournalName(h.ID, start(durable.EncodeJSON(h.Inputs)))
+	h.Name = journalName(h.ID, start(durable.EncodeJSON(h.Inputs)))
 	// The header comes first, so that nobody prunes the inputs while they are sent.
 	if err := l.config.Store.Put(ctx, headersPrefix+h.Name, durable.EncodeJSON(h)); err != nil {
 		return "", err

@@ -11,6 +11,7 @@ import (
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/space"
 	"github.com/paretopress/paretopress/workflows"
@@ -27,7 +28,7 @@ func versions() map[string]string {
 // unfit returns the error of a worker that cannot work on a run as others do. They take its place,
 // however long that takes.
 func unfit(format string, args ...any) error {
-	return workflows.Stopped(fmt.Errorf("the worker on %s leaves this run to others: %s", Hostname(), fmt.Sprintf(format, args...)))
+	return workflows.Stopped(fmt.Errorf("the worker on %s leaves this run to others: %s", machine.Name(), fmt.Sprintf(format, args...)))
 }
 
 // fits returns an error if this worker would compute something else than the others do for the run

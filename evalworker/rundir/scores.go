@@ -15,6 +15,7 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/search"
 )
 
@@ -99,7 +100,7 @@ func (r *Run) Identify(t search.Trial, part corpus.Windows) (phenotype, digest s
 
 // Stamp records where and when a score was computed.
 func Stamp(s *Score) {
-	s.Host, _ = os.Hostname() // informative only, so errors do not matter
+	s.Host = machine.Name()
 	s.Kernel = kernel.Active()
 	s.When = time.Now().UTC()
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"sync"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
@@ -21,27 +21,16 @@ func (s *session) keys() (*codec.Keys, error) {
 }
 
 // unreadable notes the first payload that a client or its workers could not decrypt.
-type unreadable struct {
-	first    sync.Once
-	happened chan struct{} // closed then
-	err      error
-}
+type unreadable struct{ first atomic.Pointer[error] }
 
-func (u *unreadable) note(err error) {
-	u.first.Do(func() {
-		u.err = err
-		close(u.happened)
-	})
-}
+func (u *unreadable) note(err error) { u.first.CompareAndSwap(nil, &err) }
 
 // cause returns what was wrong with it, or nil if there was none.
 func (u *unreadable) cause() error {
-	select {
-	case <-u.happened:
-		return u.err
-	default:
-		return nil
+	if err := u.first.Load(); err != nil {
+		return *err
 	}
+	return nil
 }
 
 // errCannotWork returns the error of workers that are given a job which they cannot read. That

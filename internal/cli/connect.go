@@ -214,7 +214,7 @@ func (s *session) dial(ctx context.Context, o client.Options, ui string) (*backe
 	if err != nil {
 		return nil, err
 	}
-	unreadable := &unreadable{happened: make(chan struct{})}
+	unreadable := new(unreadable)
 	keys.Configure(&o, unreadable.note)
 	if s.metrics != nil {
 		s.metrics.Configure(&o)

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/paretopress/paretopress/evalworker"
-	"github.com/paretopress/paretopress/evalworker/remote"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/internal/store"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -84,7 +84,7 @@ func (s *session) stay(ctx context.Context, d *daemon, run func() error) error {
 	if !ok {
 		return usagef("--log: %q is neither text nor json", d.format)
 	}
-	s.log, s.daemon, d.said = slog.New(handler).With("machine", remote.Hostname()), d, map[string]bool{}
+	s.log, s.daemon, d.said = slog.New(handler).With("machine", machine.Name()), d, map[string]bool{}
 	pages, err := s.serveMetrics(d)
 	if err == nil {
 		defer pages.close()

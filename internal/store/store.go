@@ -35,6 +35,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/machine"
 )
 
 // Errors that callers distinguish.
@@ -114,7 +115,7 @@ func (s *Store) identify(ctx context.Context) error {
 		return fault.Job("%s is no store of paretopress: its %s is damaged", s.name, aboutName)
 	}
 	if a.Protocol > Protocol {
-		return fault.Job("store %s was made by a later version of paretopress; update this one, which is on %s", s.name, hostname())
+		return fault.Job("store %s was made by a later version of paretopress; update this one, which is on %s", s.name, machine.Name())
 	}
 	s.is = a
 	return nil
@@ -139,11 +140,6 @@ func (s *Store) Renew(ctx context.Context) error {
 		return err
 	}
 	return s.Replace(ctx, aboutName, mark(s.is.ID))
-}
-
-func hostname() string {
-	name, _ := os.Hostname() // informative only
-	return name
 }
 
 // ID identifies the store, by whatever address it was opened.
