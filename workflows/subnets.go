@@ -33,6 +33,7 @@ func Subnets(ctx workflow.Context, in payload.SubnetsInput) (payload.SubnetsResu
 		if step.Done {
 			continue
 		}
+		step.Begun = true
 		if err := s.enter(ctx, step.Name); err != nil {
 			return out, err
 		}

@@ -78,9 +78,16 @@ func TestSubnetsResumes(t *testing.T) {
 	require.False(t, workflows.Resumable(err))
 	require.Equal(t, "tune", e.status().Phase)
 	acts.Hook = nil
-	_, err = newEnv(t, acts, 0, 0).subnets()
+	e = newEnv(t, acts, 0, 0)
+	_, err = e.subnets()
 	require.NoError(t, err)
 	require.Equal(t, allSteps, stepsOf(acts))
+	steps := e.status().Subnets.Steps
+	failed := slices.IndexFunc(steps, func(s payload.SubnetsStep) bool { return s.Name == "tune" })
+	require.Positive(t, failed)
+	for i, step := range steps {
+		require.Equal(t, i >= failed, step.Begun, step.Name)
+	}
 }
 
 // After a step that the user stops no other begins. The next time a training goes on to its end.

@@ -266,14 +266,18 @@ func (p *progress) showTraining(st payload.Status, note string) {
 }
 
 // showSubnets displays the status of a search for subnetworks: the status of its present step,
-// under a heading.
+// under a heading. A step that began and ended between two statuses gets its heading too.
 func (p *progress) showSubnets(st payload.Status, note string) {
 	n := st.Subnets
+	for ; p.steps < min(n.At+1, len(n.Steps)); p.steps++ {
+		if step := n.Steps[p.steps]; step.Begun || p.steps == n.At {
+			p.section(fmt.Sprintf("%d/%d %s: %s", p.steps+1, len(n.Steps), step.Name, step.Does))
+		}
+	}
 	if n.At >= len(n.Steps) {
 		return
 	}
 	step := n.Steps[n.At]
-	p.section(fmt.Sprintf("%d/%d %s: %s", n.At+1, len(n.Steps), step.Name, step.Does))
 	if n.Current != nil {
 		p.draw(*n.Current)
 	} else if step.Flow() == "" {

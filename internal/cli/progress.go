@@ -23,7 +23,7 @@ type progress struct {
 	out     io.Writer
 	bars    *mpb.Progress // nil if stderr is not a terminal
 	tasks   map[string]*task
-	part    string                   // heading of the last section
+	steps   int                      // of a search for subnetworks, that have their headings or need none
 	files   map[string]string        // written so far, with the id of the model in each
 	workers string                   // the machines that were last named
 	courses map[string]*course       // of the tasks that have several stages
@@ -153,15 +153,12 @@ func (p *progress) finish(label, note string) {
 	fmt.Fprintf(p.out, "%-10s done in %s%s\n", t.label, shortDuration(p.now().Sub(t.began)), suffix(note))
 }
 
-// section ends all tasks and prints a heading for those that follow, unless it is the present one.
+// section ends all tasks and prints a heading for those that follow.
 func (p *progress) section(heading string) {
-	if heading == p.part {
-		return
-	}
 	p.finishAll()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.part, p.tasks = heading, map[string]*task{}
+	p.tasks = map[string]*task{}
 	p.courses, p.model, p.ended, p.worth = nil, false, false, false
 	if p.bars != nil {
 		fmt.Fprintln(p.bars, heading) // above the bars that follow

@@ -183,3 +183,24 @@ func TestTable(t *testing.T) {
 		t.Errorf("got\n%swant\n%s", out.String(), want)
 	}
 }
+
+// Every step that a search for subnetworks works on gets one heading, however few statuses are seen.
+func TestHeadingsOfShortSteps(t *testing.T) {
+	status := func(at int) payload.Status {
+		n := &payload.Subnets{At: at}
+		for i, name := range []string{"sorted", "first", "tuned", "quantized"} {
+			n.Steps = append(n.Steps, payload.SubnetsStep{Name: name, Does: "work", Done: i < at, Begun: i > 0 && i <= at, Run: &payload.RunInput{ID: name}})
+		}
+		return payload.Status{Subnets: n}
+	}
+	for _, seen := range [][]int{{1, 1, 2, 3, 4}, {2, 4}, {4}} {
+		var out bytes.Buffer
+		p := &progress{out: &out, tasks: map[string]*task{}, now: time.Now}
+		for _, at := range seen {
+			p.draw(status(at))
+		}
+		if want := "2/4 first: work\n3/4 tuned: work\n4/4 quantized: work\n"; out.String() != want {
+			t.Errorf("statuses %v: got\n%swant\n%s", seen, out.String(), want)
+		}
+	}
+}

@@ -37,6 +37,9 @@ type SubnetsStep struct {
 	Done     bool           `json:"done,omitempty"`
 	Run      *RunInput      `json:"run,omitempty"`
 	Training *FinetuneInput `json:"training,omitempty"`
+	// Begun is set in a status for the steps that this execution has worked on. A step that is done
+	// and not begun had its result in the folder already.
+	Begun bool `json:"begun,omitempty"`
 }
 
 // Flow returns the id of the workflow that carries out the step, or "" if it is an activity.
