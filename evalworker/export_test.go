@@ -325,3 +325,38 @@ func TestExportSplit(t *testing.T) {
 		}
 	}
 }
+
+// TestExportInNoisyNumerics exports a model whose final hidden state has a large offset, as GPT-2's
+// has. In bfloat16 the rounding of its positions to 16 bits then moves the NLL by more than the
+// tolerance, which must not cost a correct file.
+func TestExportInNoisyNumerics(t *testing.T) {
+	m, dir := modeltest.Families()["gpt2"], t.TempDir()
+	m.Vocab = 256
+	m.Fill()
+	embeddings := m.Weights["token_embd.weight"]
+	for i := 0; i < len(embeddings); i += 2 { // exact in 16 bits, and blind to the offset
+		embeddings[i] = float32(math.Round(float64(embeddings[i])*32) / 32)
+		embeddings[i+1] = -embeddings[i]
+	}
+	for i := range m.Weights["output_norm.bias"] {
+		m.Weights["output_norm.bias"][i] = 256
+	}
+	m.Write(t, dir)
+	runtest.WriteFile(t, filepath.Join(dir, "tokenizer.json"), modeltest.ByteTokenizer())
+	w := NewWorkbench(Options{Threads: 1})
+	defer w.Close()
+	again := 0
+	for length := 8; length <= 64; length += 8 {
+		in := ExportInput{Model: dir, Format: FormatGGUF, Out: filepath.Join(t.TempDir(), "m.gguf"), SeqLen: length, MaxWindows: 1, Numerics: jobs.NumericsFast}
+		res, err := w.Export(context.Background(), in, runtest.Quiet)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if res.NLLCheck.Numerics == jobs.NumericsExact {
+			again++
+		}
+	}
+	if t.Logf("%d of 8 were compared again", again); again == 0 {
+		t.Error("the model does not show the noise")
+	}
+}

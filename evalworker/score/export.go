@@ -22,7 +22,20 @@ import (
 // Export writes a point of a run, or a model with a file of levels, as [writer.Write] does. A GGUF
 // file of an architecture that cannot be evaluated is written as [writer.WriteListed] does, and a
 // mixture with fewer experts as [writer.WriteExperts] does.
+//
+// An export that fails the comparison in fast numerics is written and compared again in exact ones.
+// Fast numerics round every input to bfloat16, which amplifies the rounding of a tensor to 16 bits:
+// a correct file of GPT-2 differed by 2e-3 on one window, and by 3e-6 in exact numerics.
 func Export(ctx context.Context, h *host.Host, in writer.Input, report payload.Reporter) (writer.Result, error) {
+	res, err := exportOnce(ctx, h, in, report)
+	if errors.Is(err, writer.ErrDiffers) && in.Numerics == jobs.NumericsFast {
+		in.Numerics = jobs.NumericsExact
+		return exportOnce(ctx, h, in, report)
+	}
+	return res, err
+}
+
+func exportOnce(ctx context.Context, h *host.Host, in writer.Input, report payload.Reporter) (writer.Result, error) {
 	in, err := writer.Check(in)
 	if err != nil {
 		return writer.Result{}, err

@@ -102,6 +102,9 @@ const (
 	RoundedTolerance = 1e-3
 )
 
+// ErrDiffers marks the error of an export whose NLL is outside the tolerance.
+var ErrDiffers = errors.New("the export differs from the candidate")
+
 // exported describes what the writer of a format has written.
 type exported struct {
 	files       []string // names of the files of a GGUF model
@@ -434,8 +437,8 @@ func (x *Subject) readBack(ctx context.Context, path string, want float64, made 
 	}
 	check.Relative = math.Abs(check.Exported-want) / math.Abs(want)
 	if !(check.Relative <= check.Tolerance) {
-		return check, fmt.Errorf("writer: read back, the export has NLL %v where the candidate has %v, a relative difference of %.2g (at most %.0e is right): it was removed",
-			check.Exported, want, check.Relative, check.Tolerance)
+		return check, fault.Mark(ErrDiffers, fmt.Errorf("writer: read back, the export has NLL %v where the candidate has %v, a relative difference of %.2g (at most %.0e is right): it was removed",
+			check.Exported, want, check.Relative, check.Tolerance))
 	}
 	return check, nil
 }
