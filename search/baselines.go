@@ -76,9 +76,9 @@ func (s *Space) alike(c Candidate) goal {
 func (s *Space) UniformLevels() []Candidate {
 	var out []Candidate
 	first := slices.IndexFunc(s.Units, func(u Unit) bool { return u.Params > 0 })
-	for _, l := range s.Units[first].Levels {
+	for i, l := range s.Units[first].Levels {
 		c := make(Candidate, len(s.Units))
-		missing := false
+		missing := s.firstOfSize(first, i) != i
 		for u := range c {
 			if s.encloses(u) {
 				continue

@@ -21,12 +21,15 @@ func (s *Space) fill(g goal, order func(units []int) []int) Candidate {
 				continue // it has reached its share
 			}
 			if up := s.up(g.m, c, u); up > 0 && float64(up) <= room {
-				c[u]--
+				s.raise(c, u)
 				room -= float64(up)
 			}
 		}
 	}
 	s.fit(g, c, order)
+	for u, l := range c {
+		c[u] = s.firstOfSize(u, l)
+	}
 	return c
 }
 
@@ -54,8 +57,8 @@ func (s *Space) fit(g goal, c Candidate, order func(units []int) []int) {
 			lowered := false
 			for _, u := range order(set.units) {
 				if have > set.limit && c[u] < len(s.Units[u].Levels)-1 && !s.encloses(u) && s.Active(c, u) {
+					have -= s.down(g.m, c, u)
 					c[u]++
-					have -= s.up(g.m, c, u)
 					lowered = true
 				}
 			}
@@ -72,7 +75,7 @@ func (s *Space) fit(g goal, c Candidate, order func(units []int) []int) {
 			})
 			for _, u := range turn {
 				if up := s.up(g.m, c, u); up > 0 && have+up <= set.aim {
-					c[u]--
+					s.raise(c, u)
 					have += up
 					raised = true
 				}
@@ -108,7 +111,7 @@ func (s *Space) topUp(g goal, c, before Candidate, rng *rand.Rand) {
 			for _, i := range rng.Perm(len(set.units)) {
 				u := set.units[i]
 				if up := s.up(g.m, c, u); up > 0 && up <= room && c[u] <= before[u] {
-					c[u]--
+					s.raise(c, u)
 					room -= up
 					raised = true
 				}
@@ -147,11 +150,16 @@ func (s *Space) amount(m measure, c Candidate, u int) int64 {
 // up returns by how much the measure of unit u grows if it goes one level up; 0 at its largest
 // level.
 func (s *Space) up(m measure, c Candidate, u int) int64 {
-	if c[u] == 0 || !s.Active(c, u) {
+	l, levels := s.firstOfSize(u, c[u]), s.Units[u].Levels
+	if l == 0 || !s.Active(c, u) {
 		return 0
 	}
-	levels := s.Units[u].Levels
-	return m.of(levels[c[u]-1]) - m.of(levels[c[u]])
+	return m.of(levels[l-1]) - m.of(levels[l])
+}
+
+// raise takes unit u to the first level of the next larger size, which it must have.
+func (s *Space) raise(c Candidate, u int) {
+	c[u] = s.firstOfSize(u, s.firstOfSize(u, c[u])-1)
 }
 
 // down returns by how much the measure of unit u shrinks if it goes one level down; 0 at its

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
@@ -117,5 +118,39 @@ func TestPace(t *testing.T) {
 	plain, _ := first(&Pace{Times: times})
 	if front, _ := first(&Pace{Times: times, Front: true}); len(front) < len(plain)+fasterTargets {
 		t.Errorf("%d rungs with speed as an objective, %d without", len(front), len(plain))
+	}
+}
+
+// TestTwins: a level of the same size that is faster and a little worse is picked only where time
+// asks for it, and never for a uniform candidate.
+func TestTwins(t *testing.T) {
+	s, table := &Space{Kind: Quant, Loose: true, Twins: true}, &Table{}
+	var times [][]int64
+	for u := range 6 {
+		s.Units = append(s.Units, Unit{Name: fmt.Sprint("unit", u), Group: "all", Params: 800, Levels: []Choice{
+			{Name: "large", Bytes: 600}, {Name: "good", Bytes: 400}, {Name: "fast", Bytes: 400}, {Name: "small", Bytes: 200}}})
+		kl := []float64{1, 4, 5 + float64(u)/10, 16}
+		table.AddPrices(kl, kl)
+		times = append(times, []int64{200, 200, 100, 200})
+	}
+	if err := s.Validate(); err != nil {
+		t.Fatal(err)
+	}
+	for limit, want := range map[int64]Candidate{0: {1, 1, 1, 1, 1, 1}, 1000: {2, 2, 1, 1, 1, 1}} {
+		c, err := s.CheapestWithin(Target{Kind: TargetSize, Value: 2400}, table.Costs(), Pace{Times: times, Limit: limit})
+		if err != nil || !c.Equal(want) {
+			t.Errorf("within %d ns: %v, %v", limit, []int(c), err)
+		}
+	}
+	for _, c := range []Candidate{{2, 2, 2, 2, 2, 2}, {2, 3, 2, 3, 2, 3}, {0, 2, 0, 2, 2, 2}} {
+		if even := s.Uniform(c); slices.Contains(even, 2) || s.Bytes(even) != s.Bytes(c) {
+			t.Errorf("uniform beside %v: %v", []int(c), []int(even))
+		}
+	}
+	if all := s.UniformLevels(); len(all) != 3 {
+		t.Errorf("%d uniform candidates", len(all))
+	}
+	if s.Twins = false; s.Validate() == nil {
+		t.Error("levels of one size pass in a space without twins")
 	}
 }

@@ -27,6 +27,10 @@ type Space struct {
 	// of a file. A mutation may then leave a candidate below its target, as long as no unit could
 	// be raised.
 	Loose bool `json:"loose,omitempty"`
+	// Twins allows a level to have the bytes of the level before it. Such a twin is there for its
+	// speed: the knapsack picks it like any other, and uniform candidates take the first level of
+	// each size. It is for spaces in which no level has a Cost.
+	Twins bool `json:"twins,omitempty"`
 }
 
 // Unit is a part of the model that is compressed on its own.
@@ -81,6 +85,9 @@ func (s *Space) Validate() error {
 	}
 	names := make(map[string]bool, len(s.Units)) // false: the unit may have others inside it
 	costed := s.costed()
+	if costed && s.Twins {
+		return errors.New("search: a space whose levels have costs has no twins")
+	}
 	for i := range s.Units {
 		u := &s.Units[i]
 		for _, name := range append([]string{u.Name}, u.Modules...) {
@@ -92,7 +99,7 @@ func (s *Space) Validate() error {
 			}
 			names[name] = !s.encloses(i)
 		}
-		err := u.validate(costed)
+		err := u.validate(costed, s.Twins)
 		if s.encloses(i) {
 			err = u.validateSubBlock()
 		}
@@ -128,7 +135,15 @@ func (u *Unit) Level(name string) int {
 	return slices.IndexFunc(u.Levels, func(l Choice) bool { return l.Name == name })
 }
 
-func (u *Unit) validate(costed bool) error {
+// firstOfSize returns level l of unit u or, for a twin, the first level of its size.
+func (s *Space) firstOfSize(u, l int) int {
+	for levels := s.Units[u].Levels; s.Twins && l > 0 && levels[l].Bytes == levels[l-1].Bytes; {
+		l--
+	}
+	return l
+}
+
+func (u *Unit) validate(costed, twins bool) error {
 	if len(u.Group) > maxName {
 		return fmt.Errorf("its group's name has %d bytes, more than %d", len(u.Group), maxName)
 	}
@@ -163,7 +178,7 @@ func (u *Unit) validate(costed bool) error {
 				l.Name, l.Bytes, before.Name, before.Bytes)
 		case costed && l.Cost <= before.Cost:
 			return fmt.Errorf("levels are not sorted by rising cost: %s costs %d, %s before it %d", l.Name, l.Cost, before.Name, before.Cost)
-		case !costed && l.Bytes == before.Bytes:
+		case !costed && !twins && l.Bytes == before.Bytes:
 			return fmt.Errorf("levels %s and %s both have %d bytes", before.Name, l.Name, l.Bytes)
 		}
 	}

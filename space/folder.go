@@ -60,7 +60,7 @@ func hfUnits(s *search.Space, c model.Config, job jobs.Run, sizes *export.HFSize
 				u.Levels = append(u.Levels, search.Choice{Name: l.String(), Bytes: bytes})
 			}
 		}
-		if err := addDeployable(s, u, unfit); err != nil {
+		if err := addDeployable(s, u, unfit, nil); err != nil {
 			return err
 		}
 	}

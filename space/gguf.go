@@ -14,10 +14,12 @@ import (
 )
 
 // ggufUnits adds the matrices of a model to a space. Their levels are the ggml types that fit the
-// length of their rows, with their size in a GGUF file. If types have the same size, only the one
-// that the job lists first is used. fixed has the matrices with one level, whatever the job lists.
+// length of their rows, with their size in a GGUF file. If types have the same size, the one that
+// the job lists first is used, and beside it those that are faster on the job's device. fixed has
+// the matrices with one level, whatever the job lists.
 func ggufUnits(s *search.Space, c model.Config, job jobs.Run, sizes *export.GGUFSizes, fixed map[string]search.Choice) error {
 	s.FixedBytes, s.Loose = sizes.Fixed, true
+	types, faster := twinsOf(job)
 	for _, m := range c.Matrices() {
 		u := search.Unit{Name: m.Name, Params: int64(m.Rows) * int64(m.Cols)}
 		if l, ok := fixed[m.Name]; ok {
@@ -26,7 +28,7 @@ func ggufUnits(s *search.Space, c model.Config, job jobs.Run, sizes *export.GGUF
 			continue
 		}
 		var unfit error
-		for _, name := range job.Types {
+		for _, name := range types {
 			t, ok := packed.ParseGGMLType(name)
 			if !ok {
 				return fmt.Errorf("space: --types: ggml has no type %q for levels", name)
@@ -44,7 +46,7 @@ func ggufUnits(s *search.Space, c model.Config, job jobs.Run, sizes *export.GGUF
 			}
 			u.Levels = append(u.Levels, search.Choice{Name: l.String(), Bytes: bytes})
 		}
-		if err := addDeployable(s, u, unfit); err != nil {
+		if err := addDeployable(s, u, unfit, faster); err != nil {
 			return err
 		}
 	}
@@ -61,13 +63,22 @@ func GGUFLevel(job jobs.Run, m model.Module, t packed.GGMLType) (level.Level, er
 }
 
 // addDeployable adds a unit with its levels sorted from the largest to the smallest. If levels have
-// the same size, it keeps the first. unfit is the reason to report if the unit has no levels.
-func addDeployable(s *search.Space, u search.Unit, unfit error) error {
+// the same size, it keeps the first, and as twins those that are faster than all kept before them.
+// faster may be nil. unfit is the reason to report if the unit has no levels.
+func addDeployable(s *search.Space, u search.Unit, unfit error, faster func(a, b search.Choice) bool) error {
 	if len(u.Levels) == 0 {
 		return fmt.Errorf("space: --types: none applies to %s: %w", u.Name, unfit)
 	}
 	slices.SortStableFunc(u.Levels, func(a, b search.Choice) int { return cmp.Compare(b.Bytes, a.Bytes) })
-	u.Levels = slices.CompactFunc(u.Levels, func(a, b search.Choice) bool { return a.Bytes == b.Bytes })
+	var kept []search.Choice
+	for _, l := range u.Levels {
+		asFast := func(other search.Choice) bool { return other.Bytes == l.Bytes && (faster == nil || !faster(l, other)) }
+		if !slices.ContainsFunc(kept, asFast) {
+			s.Twins = s.Twins || len(kept) > 0 && kept[len(kept)-1].Bytes == l.Bytes
+			kept = append(kept, l)
+		}
+	}
+	u.Levels = kept
 	s.Units = append(s.Units, u)
 	return nil
 }

@@ -47,11 +47,7 @@ func (s *session) settleDevice(ctx context.Context, job *jobs.Run, resume bool) 
 	return nil
 }
 
-// fasterTwin is how many times as fast a type must be to be named beside the one of its size that a
-// job takes.
-const fasterTwin = 1.2
-
-// sayGaps says what a table lacks of a job's types, and which faster types the job leaves out.
+// sayGaps says what a table lacks of a job's types.
 func (s *session) sayGaps(job jobs.Run, t device.Table) {
 	if lacking := slices.DeleteFunc(slices.Clone(job.Types), func(kind string) bool { _, ok := t.Types[kind]; return ok }); len(lacking) > 0 {
 		s.say("warning the device has no times for %s, which count as %s; --types leaves them out", strings.Join(lacking, ", "), device.Dense)
@@ -62,15 +58,6 @@ func (s *session) sayGaps(job jobs.Run, t device.Table) {
 	}
 	if caches = slices.DeleteFunc(caches, func(kind string) bool { return t.Cache[kind] > 0 }); job.Memory != "" && len(caches) > 0 {
 		s.say("warning the device has no times for a cache in %s, so the forecast may be much too high", strings.Join(caches, ", "))
-	}
-	for _, kind := range []string{"q4_0", "iq4_nl", "q3_K", "mxfp4"} { // the usual ones that give way to another
-		first := slices.IndexFunc(job.Types, func(other string) bool { return bitsOfName(other) == bitsOfName(kind) })
-		if job.Speed == 0 || first < 0 || t.Types[kind].Decode == 0 {
-			continue
-		}
-		if times := t.Types[job.Types[first]].Decode / t.Types[kind].Decode; times >= fasterTwin {
-			s.say("note    %s is %.1f times as fast there as %s of the same size; to take it instead, name it first in --types", kind, times, job.Types[first])
-		}
 	}
 }
 
