@@ -127,6 +127,24 @@ func (c Card) Markdown() []byte {
 	return b.Bytes()
 }
 
+// measuredSpeed begins the paragraph that [WithSpeed] adds.
+const measuredSpeed = "\nMeasured speed: "
+
+// WithSpeed returns a card with a sentence on the measured speed of its file as the last note, in
+// place of an earlier one. The speed is known only after the file and its card were written.
+func WithSpeed(card []byte, sentence string) []byte {
+	text := string(card)
+	if before, rest, ok := strings.Cut(text, measuredSpeed); ok {
+		_, after, _ := strings.Cut(rest, "\n")
+		text = before + after
+	}
+	at := strings.Index(text, "\n## ")
+	if at < 0 {
+		at = len(text)
+	}
+	return []byte(text[:at] + measuredSpeed + plain(sentence) + "\n" + text[at:])
+}
+
 // levels writes the number of units of each type, and a table of all units.
 func (c Card) levels(b *bytes.Buffer) {
 	type sum struct {

@@ -66,3 +66,13 @@ func TestCardToPublish(t *testing.T) {
 		t.Error("the card is not known as that of its command alone")
 	}
 }
+
+// A measured speed stands after the notes, once, and leaves the rest of the card as it is.
+func TestCardWithSpeed(t *testing.T) {
+	c := Card{Title: "x.gguf", Format: "GGUF", Digest: "abcd", Command: "paretopress run", Notes: []string{"A note."}}
+	card := WithSpeed(WithSpeed(c.Markdown(), "12 tokens a second."), "13 tokens a second on <a card>.")
+	c.Notes = append(c.Notes, "Measured speed: 13 tokens a second on <a card\\>.")
+	if want := c.Markdown(); string(card) != string(want) || !MadeBy(card, c.Command) {
+		t.Errorf("got\n%s\nwant\n%s", card, want)
+	}
+}

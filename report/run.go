@@ -10,6 +10,7 @@ type Run struct {
 	Partial    bool    `json:"partial"`               // the run had not finished
 	DenseBytes int64   `json:"dense_bytes"`           // size of the model with 16 bits per weight
 	DenseSpeed float64 `json:"dense_speed,omitempty"` // its generated tokens a second; 0: not known
+	Device     string  `json:"device,omitempty"`      // that the speeds are forecast for
 	Quantized  bool    `json:"quantized"`             // the search chose numbers of bits
 	Units      []Unit  `json:"units"`                 // in forward order of the model
 	Models     []Model `json:"models"`                // points of the front, then healed ones, then baselines
@@ -29,6 +30,15 @@ type File struct {
 	Path  string `json:"path"`            // below the run folder
 	ID    string `json:"id"`              // of the model
 	Check *Check `json:"check,omitempty"` // nil: its answers were not checked
+	// Timing is nil unless the file was timed.
+	Timing *Timing `json:"timing,omitempty"`
+}
+
+// Timing says how fast llama.cpp has run a file.
+type Timing struct {
+	Speed  float64 `json:"tokens_per_s"`   // generated at the start of a text
+	Device string  `json:"device"`         // with its number of threads
+	Busy   bool    `json:"busy,omitempty"` // other work disturbed the measurement
 }
 
 // Check says how a file answers beside the original.

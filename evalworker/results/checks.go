@@ -14,21 +14,42 @@ import (
 // ReadChecks returns how the files of a run answer, by the ids of their models, as far as they have
 // been checked.
 func ReadChecks(folder string) (map[string]report.Check, error) {
-	checks := map[string]report.Check{}
-	if err := durable.ReadJSON(filepath.Join(folder, jobdir.Checks), &checks); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	return checks, nil
+	return readByModel[report.Check](folder, jobdir.Checks)
 }
 
 // AddChecks stores how files of a run answer, by the ids of their models, and writes its report again.
 func AddChecks(folder string, more map[string]report.Check) error {
-	checks, err := ReadChecks(folder)
+	return addByModel(folder, jobdir.Checks, more)
+}
+
+// ReadTimings returns how fast the files of a run have run, by the ids of their models, as far as
+// they have been timed.
+func ReadTimings(folder string) (map[string]report.Timing, error) {
+	return readByModel[report.Timing](folder, jobdir.Timings)
+}
+
+// AddTimings stores how fast files of a run have run, by the ids of their models, and writes its
+// report again.
+func AddTimings(folder string, more map[string]report.Timing) error {
+	return addByModel(folder, jobdir.Timings, more)
+}
+
+// readByModel reads a file of a run with what a runtime has shown of its models. It may be missing.
+func readByModel[T any](folder, name string) (map[string]T, error) {
+	all := map[string]T{}
+	if err := durable.ReadJSON(filepath.Join(folder, name), &all); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return all, nil
+}
+
+func addByModel[T any](folder, name string, more map[string]T) error {
+	all, err := readByModel[T](folder, name)
 	if err != nil {
 		return err
 	}
-	maps.Copy(checks, more)
-	if err := durable.Write(filepath.Join(folder, jobdir.Checks), durable.EncodeJSON(checks)); err != nil {
+	maps.Copy(all, more)
+	if err := durable.Write(filepath.Join(folder, name), durable.EncodeJSON(all)); err != nil {
 		return err
 	}
 	p, err := ReadPage(folder)

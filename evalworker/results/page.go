@@ -73,13 +73,20 @@ func page(r *rundir.Run, front front.Front) (report.Run, error) {
 	if front.Original != nil {
 		out.DenseSpeed = 1e9 / float64(front.Original.Decode)
 	}
+	if r.Clock != nil && r.Job.OnDevice() {
+		out.Device = r.Clock.Device.Device
+	}
 	out.Export, out.Starts = exportCommand(r.Job, out.ID), starts(front)
 	if best, ok := front.Best(); ok {
 		out.Best = best.ID
 	}
 	checks, _ := ReadChecks(r.Folder) // a damaged check must not cost the run its report
+	timings, _ := ReadTimings(r.Folder)
 	for _, f := range front.Files {
 		file := report.File{Path: f.Path, ID: f.ID}
+		if t, ok := timings[f.ID]; ok {
+			file.Timing = &t
+		}
 		if c, ok := checks[f.ID]; ok {
 			file.Check = &c
 		}

@@ -110,6 +110,16 @@ func MadeBy(path, command string) bool {
 	return false
 }
 
+// NoteSpeed adds a sentence on its measured speed to the card of the GGUF file at path. A card that
+// is missing or that no export wrote is left as it is.
+func NoteSpeed(path, sentence string) error {
+	card, err := os.ReadFile(path + cardSuffix)
+	if err != nil || !export.IsCard(card) {
+		return nil
+	}
+	return durable.Write(path+cardSuffix, export.WithSpeed(card, sentence))
+}
+
 // checkOwn returns an error if the model would take the place of a GGUF file that no export wrote.
 // An export leaves its card beside the file.
 func (in Input) checkOwn() error {

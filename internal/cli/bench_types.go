@@ -21,6 +21,7 @@ import (
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/objective"
+	"github.com/paretopress/paretopress/report"
 )
 
 // usualModel has the shape that types are timed on where no model is named: a billion weights.
@@ -146,16 +147,18 @@ func typesOf(ck *model.Checkpoint) func(model.Module) string {
 	return func(m model.Module) string { return kinds[m.Tensor] }
 }
 
-// timeFile measures how fast llama.cpp runs a GGUF file here, and whether the machine was busy.
-func (s *session) timeFile(ctx context.Context, ck *model.Checkpoint, threads int) (t objective.Times, busy bool, err error) {
+// timeFile measures how fast llama.cpp runs a GGUF file here, and returns that also as reports
+// have it.
+func (s *session) timeFile(ctx context.Context, ck *model.Checkpoint, threads int) (t objective.Times, timing report.Timing, err error) {
 	watch, err := llama.NewStopwatch(ctx, s.llamaOptions(), threads)
 	if err != nil {
-		return t, false, err
+		return t, timing, err
 	}
 	defer watch.Close()
 	r, busy, err := watch.Files(ctx, ck)
 	if err != nil {
-		return t, false, err
+		return t, timing, err
 	}
-	return objective.Times{Decode: int64(r[0].Decode), Prefill: int64(r[0].Prefill)}, busy, nil
+	t = objective.Times{Decode: int64(r[0].Decode), Prefill: int64(r[0].Prefill)}
+	return t, report.Timing{Speed: 1e9 / r[0].Decode, Device: watch.Table(ck.Config()).String(), Busy: busy}, nil
 }

@@ -40,11 +40,10 @@ type session struct {
 	Options
 	terminal     bool // stderr is a terminal that may be drawn on
 	json         bool
-	verbose      bool                  // a run ends with all its tables
-	deviceIsHere bool                  // this command has taken the job's device from this machine
-	timings      map[string]fileTiming // of the files of a run, by their points
-	noCheck      bool                  // a run does not check the answers of its files
-	data         string                // the data folder: server database, banks, runs
+	verbose      bool   // a run ends with all its tables
+	deviceIsHere bool   // this command has taken the job's device from this machine
+	noCheck      bool   // a run does not check the answers of its files
+	data         string // the data folder: server database, banks, runs
 	address      string
 	namespace    string
 	profile      string

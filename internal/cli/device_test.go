@@ -2,14 +2,17 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/internal/llama/llamatest"
 	"github.com/paretopress/paretopress/internal/modeltest"
 )
 
@@ -105,4 +108,24 @@ func TestBeforeDefaultDevice(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(out, "job.yaml"), old, 0o644))
 	require.NoError(t, os.WriteFile(filepath.Join(out, "id"), []byte("old\n"), 0o644))
 	require.NotContains(t, job(), "device")
+}
+
+// TestMeasuredSpeed: the speed that llama.cpp shows at the end of a run stays in its result, its
+// report and its card.
+func TestMeasuredSpeed(t *testing.T) {
+	oneThread(t)
+	env, out := dataEnv(t), filepath.Join(t.TempDir(), "run")
+	job := []string{"run", modeltest.Folder(t), "--text", builtinText(t, 4000), "--max-windows", "8", "--seq-len", "64", "--types", "q8_0,q4_0", "--quant-method", "rtn", "--bpw", "6", "--budget", "64", "--out", out}
+	r := call(t, env, append(job, "--llama", llamatest.Libraries(t))...)
+	said := regexp.MustCompile(`\nspeed   (\S+) t/s measured on (.* with 1 thread)`).FindStringSubmatch(r.out)
+	require.NotNil(t, said, r.out+r.err)
+	answer := object(t, env, job...)["answers"].([]any)[0].(map[string]any) // done before, and without llama.cpp
+	measured := answer["measured"].(map[string]any)
+	require.Equal(t, said[2], measured["device"])
+	card, err := os.ReadFile(answer["file"].(string) + ".md")
+	require.NoError(t, err)
+	require.Contains(t, string(card), "Measured speed: "+said[1]+" tokens a second in llama.cpp on ")
+	page, err := os.ReadFile(filepath.Join(out, "report.html"))
+	require.NoError(t, err)
+	require.Contains(t, string(page), fmt.Sprint(`"timing":{"tokens_per_s":`, measured["tokens_per_s"]))
 }

@@ -447,14 +447,20 @@ type answerReport struct {
 	KLErr *float64 `json:"kl_stderr,omitempty"`
 	NLL   *float64 `json:"nll,omitempty"`
 	Speed float64  `json:"tokens_per_s,omitempty"` // the forecast for the job's device
+	// Measured is the speed of the file, if the run has timed it.
+	Measured *report.Timing `json:"measured,omitempty"`
 }
 
-// answersOf lists the answers of a front.
-func answersOf(front front.Front) (all []answerReport) {
+// answersOf lists the answers of the front of the run in a folder.
+func answersOf(folder string, front front.Front) (all []answerReport) {
+	timings, _ := results.ReadTimings(folder) // without them there is the forecast
 	for _, m := range front.Answers() {
 		a := answerReport{ID: m.ID, Bytes: m.Bytes}
 		if m.Decode > 0 {
 			a.Speed = 1e9 / float64(m.Decode)
+		}
+		if t, ok := timings[m.ID]; ok {
+			a.Measured = &t
 		}
 		if h := m.HeldOut; h != nil {
 			a.KL, a.KLErr, a.NLL = &h.KL.Value, &h.KL.Error, &h.NLL.Value
@@ -487,7 +493,7 @@ func (s *session) printResult(ctx context.Context, p plan, b *backend, took time
 	path := filepath.Join(p.folder, jobdir.Front)
 	ui := s.lastingURL(b, p.id)
 	if s.json {
-		r := runReport{Run: p.id, Folder: p.folder, Front: path, Tokens: front.Tokens, Seconds: took.Seconds(), UI: ui, Start: startLine(front), Answers: answersOf(front)}
+		r := runReport{Run: p.id, Folder: p.folder, Front: path, Tokens: front.Tokens, Seconds: took.Seconds(), UI: ui, Start: startLine(front), Answers: answersOf(p.folder, front)}
 		for _, f := range front.Files {
 			r.Files = append(r.Files, f.Path)
 		}

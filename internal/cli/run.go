@@ -241,7 +241,7 @@ func (s *session) quickResult(p plan) bool {
 		return false
 	}
 	absolute(&front, p.folder)
-	r := runReport{Run: p.id, Folder: p.folder, Front: filepath.Join(p.folder, jobdir.Front), Tokens: front.Tokens, Start: startLine(front), Answers: answersOf(front)}
+	r := runReport{Run: p.id, Folder: p.folder, Front: filepath.Join(p.folder, jobdir.Front), Tokens: front.Tokens, Start: startLine(front), Answers: answersOf(p.folder, front)}
 	for _, f := range front.Files {
 		if _, err := os.Stat(f.Path); err != nil {
 			return false

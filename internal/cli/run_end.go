@@ -45,7 +45,7 @@ func (s *session) printEnd(p plan, f front.Front) {
 				s.printf("problem %s\n", line[1])
 			}
 		}
-		s.printSpeed(p.job, f, file, m.Compressed)
+		s.printSpeed(p, f, file, m.Compressed)
 	}
 	for i, command := range startCommands(p.job, f) {
 		s.printf("%-8s%s\n", []string{"start", ""}[min(i, 1)], command)

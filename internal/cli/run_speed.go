@@ -2,50 +2,67 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/evalworker/results"
+	"github.com/paretopress/paretopress/evalworker/writer"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/objective"
+	"github.com/paretopress/paretopress/report"
 )
 
 // speedSlack is the share of --speed below which a file counts as too slow. Measurements of one
 // file on a quiet machine differ by less.
 const speedSlack = 0.9
 
-// fileTiming is how fast llama.cpp has run a file here.
-type fileTiming struct {
-	objective.Times
-	busy bool
-}
-
 // timeFiles times the GGUF files of a run that has just ended, if they are meant for this machine
-// and it has llama.cpp. Files that cannot be timed have their forecast.
+// and it has llama.cpp, and puts their speeds into the folder, the report and the cards. Files that
+// cannot be timed have their forecast.
 func (s *session) timeFiles(ctx context.Context, p plan, f front.Front) {
-	if s.json || p.job.OnDevice() && !s.deviceIsHere || p.job.Deployable != jobs.DeployableGGUF || p.job.Model == jobs.Builtin && !p.job.OnDevice() {
+	unasked := !p.job.OnDevice() && (s.json || p.job.Model == jobs.Builtin)
+	if unasked || p.job.OnDevice() && !s.deviceIsHere || p.job.Deployable != jobs.DeployableGGUF {
 		return
 	}
-	s.timings = map[string]fileTiming{}
+	timings := map[string]report.Timing{}
+	var failed error
 	for _, file := range f.Files {
-		ck, err := s.openAny(ctx, filepath.Join(p.folder, file.Path))
+		path := filepath.Join(p.folder, file.Path)
+		ck, err := s.openAny(ctx, path)
 		if err != nil || ck.FileBytes() > evaluator.MachineMemory()/2 {
 			continue
 		}
-		if t, busy, err := s.timeFile(ctx, ck, llamaThreads()); err == nil {
-			s.timings[file.ID] = fileTiming{t, busy}
+		measured, t, err := s.timeFile(ctx, ck, llamaThreads())
+		if err != nil {
+			continue
 		}
+		timings[file.ID] = t
+		failed = errors.Join(failed, writer.NoteSpeed(path, measured.Speed()+" tokens a second in llama.cpp "+whereTimed(t)+"."))
+	}
+	if len(timings) > 0 {
+		failed = errors.Join(failed, results.AddTimings(p.folder, timings))
+	}
+	if failed != nil {
+		s.say("warning the measured speed is not kept: %s", oneLine(failed))
 	}
 }
 
+// whereTimed names the device of a measurement, as in "on Apple M2 with 4 threads".
+func whereTimed(t report.Timing) string {
+	if t.Busy {
+		return "on " + t.Device + " while the machine was busy"
+	}
+	return "on " + t.Device
+}
+
 // printSpeed prints how fast a file of a run generates tokens, as far as that is known.
-func (s *session) printSpeed(job jobs.Run, f front.Front, file front.File, m front.Compressed) {
-	timed, measured := s.timings[file.ID]
-	text := ""
+func (s *session) printSpeed(p plan, f front.Front, file front.File, m front.Compressed) {
+	timings, _ := results.ReadTimings(p.folder) // without them there is the forecast
+	timed, measured := timings[file.ID]
+	job, text := p.job, ""
 	if measured {
-		if text = rate(timed.Decode) + " measured here"; timed.busy {
-			text += " while the machine was busy"
-		}
+		text = rate(int64(1e9/timed.Speed)) + " measured " + whereTimed(timed)
 	}
 	if job.OnDevice() {
 		if measured {
@@ -66,8 +83,7 @@ func (s *session) printSpeed(job jobs.Run, f front.Front, file front.File, m fro
 	if file.SpeedCost >= 1.01 {
 		s.printf("cost    without --speed this size would have about %.0f %% less KL\n", 100*(1-1/file.SpeedCost))
 	}
-	slow := func(t objective.Times) bool { return job.Speed > 0 && 1e9/float64(t.Decode) < speedSlack*job.Speed }
-	if slow(m.Times) || measured && !timed.busy && slow(timed.Times) {
+	if least := speedSlack * job.Speed; 1e9/float64(m.Decode) < least || measured && !timed.Busy && timed.Speed < least {
 		s.printf("warning that is less than --speed %v; ask for more, or time the types again: %s\n", job.Speed, "paretopress bench --types --model "+jobs.ShellWord(job.Model))
 	}
 }

@@ -62,6 +62,7 @@ const (
 	Front       = "front.json"        // derived: the result
 	Report      = "report.html"       // derived: the result as a page
 	Checks      = "checks.json"       // how the exported files answer, by the ids of their models
+	Timings     = "timings.json"      // how fast they ran at the end of the run, by the same ids
 	Files       = "files.json"        // the model that each exported file was written from
 )
 
@@ -125,6 +126,7 @@ var table = []entry{
 	{name: Configs, in: Run, traits: Replaced, files: byDigest},
 	{name: Files, in: Run, traits: Replaced},
 	{name: Checks, in: Run, traits: Replaced},
+	{name: Timings, in: Run, traits: Replaced},
 	{name: Heal + "/*", in: Run, job: Training},
 	{name: Heal, in: Run, traits: Replaced, files: byDigest},
 	{name: Final, in: Run, traits: Replaced},

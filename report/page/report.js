@@ -223,7 +223,9 @@ function verdict() {
   let text = `${files(chosen).length > 0 ? files(chosen).join(", ") + ": " : ""}${size(bytes)}, ${bits.toFixed(2)} bits per weight, ${Math.round(100 * bytes / chosen.run.dense_bytes)} % of the original in 16 bits: KL ${mean(kl)}`;
   if (chosen.name) text = `${chosen.name}: ${text}`;
   text += `${chosen.searched ? " on the text of the search" : ""}, which is ${chosen.closeness}.`;
-  if (chosen.speed) text += ` It generates about ${rate(chosen.speed)} on the run's device${chosen.run.dense_speed ? ", the original " + rate(chosen.run.dense_speed) : ""}.`;
+  if (chosen.speed) text += ` It generates about ${rate(chosen.speed)} on ${chosen.run.device ?? "the run's device"}${chosen.run.dense_speed ? ", the original " + rate(chosen.run.dense_speed) : ""}.`;
+  const timing = chosen.run.files?.find(f => f.id === chosen.id)?.timing;
+  if (timing) text += ` The file was measured at ${rate(timing.tokens_per_s)} on ${timing.device === chosen.run.device ? "that device" : timing.device}${timing.busy ? ", while the machine was busy" : ""}.`;
   if (chosen.same_top !== undefined) {
     text += ` The most likely token is the same at ${(100 * chosen.same_top).toFixed(1)} % of positions; half of them have a KL below ${number(chosen.kl_median)}, 99 % below ${number(chosen.kl_p99)}.`;
   }
