@@ -133,12 +133,21 @@ func filesBelow(paths ...string) (files []string, err error) {
 	return files, nil
 }
 
-// sendInputs puts the files of inputs from [Link.describeInputs] into the store.
+// sendInputs puts the files of inputs from [Link.describeInputs] into the store. It asks the store
+// for each, since a pruning may have removed what this machine has sent before.
 func (m *Config) sendInputs(ctx context.Context, inputs map[string]input) error {
 	for _, in := range inputs {
 		for _, p := range in.Parts {
-			for name := range p.Files {
-				if _, err := m.upload(ctx, filepath.Join(p.root, filepath.FromSlash(name))); err != nil {
+			for name, digest := range p.Files {
+				path := filepath.Join(p.root, filepath.FromSlash(name))
+				now, err := m.digest(path)
+				if err == nil && now != digest {
+					err = fmt.Errorf("%s has changed while the job was handed over; do that again", path)
+				}
+				if err == nil {
+					err = m.Store.AddFile(ctx, digest, path)
+				}
+				if err != nil {
 					return err
 				}
 			}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/paretopress/paretopress/internal/durable"
@@ -119,17 +120,29 @@ type journal struct {
 }
 
 // read reads the entries that have been added, up to the one with the number end unless that is
-// negative.
+// negative. Most calls find none or one, so it asks for more at a time only as it finds them.
 func (j *journal) read(ctx context.Context, m *Config, end int) error {
-	for j.next != end {
-		var e entry
-		if err := m.readJSON(ctx, entryName(j.Name, j.next), &e); errors.Is(err, store.ErrNotFound) && end < 0 {
-			return nil
-		} else if err != nil {
-			return err
+	for first := j.next; j.next != end; {
+		n := min(max(1, j.next-first), collectors)
+		if end > j.next {
+			n = min(n, end-j.next)
 		}
-		if err := j.add(e); err != nil {
-			return err
+		entries, errs := make([]entry, n), make([]error, n)
+		var wg sync.WaitGroup
+		for i := range entries {
+			wg.Go(func() { errs[i] = m.readJSON(ctx, entryName(j.Name, j.next+i), &entries[i]) })
+		}
+		wg.Wait()
+		for i, err := range errs {
+			if errors.Is(err, store.ErrNotFound) && end < 0 {
+				return nil
+			}
+			if err == nil {
+				err = j.add(entries[i])
+			}
+			if err != nil {
+				return err
+			}
 		}
 	}
 	return nil

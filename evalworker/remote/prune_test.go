@@ -1,13 +1,18 @@
 package remote
 
 import (
+	"context"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/store"
+	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 func TestPlan(t *testing.T) {
@@ -35,4 +40,40 @@ func TestPlan(t *testing.T) {
 		r := v.Plan(test.Pruning)
 		require.Equal(t, test.want, slices.Concat(r.rounds[0], r.rounds[1]), name)
 	}
+}
+
+// TestSubmitWhilePruning hands a job over between the plan of a pruning and its removal, when the
+// job's text is an old object that nobody needs.
+func TestSubmitWhilePruning(t *testing.T) {
+	defer func(was time.Duration) { leaseTime = was }(leaseTime)
+	leaseTime = 6 * time.Second
+	ctx, dir, text := t.Context(), t.TempDir(), filepath.Join(t.TempDir(), "text")
+	operator, user := linkTo(t, dir).config, linkTo(t, dir)
+	require.NoError(t, durable.Write(text, []byte("text")))
+	digest, err := user.config.upload(ctx, text)
+	require.NoError(t, err)
+	job := jobs.Run{Text: text}
+	job.SetDefaults()
+	submitted := make(chan error, 1)
+	require.NoError(t, operator.Exclusively(ctx, func(held context.Context) error {
+		v, err := operator.Inventory(held)
+		require.NoError(t, err)
+		r := v.Plan(Pruning{Before: time.Now().Add(time.Hour)})
+		require.Equal(t, 1, r.Objects)
+		go func() {
+			_, err := user.Submit(ctx, "id", "", job, payload.Tuning{})
+			submitted <- err
+		}()
+		require.Never(t, func() bool { return len(submitted) > 0 }, time.Second, 10*time.Millisecond)
+		return operator.Remove(held, r)
+	}))
+	require.NoError(t, <-submitted)
+	_, err = operator.Store.Object(ctx, digest)
+	require.NoError(t, err)
+
+	leaseTime = 60 * time.Millisecond
+	require.NoError(t, operator.Store.Put(ctx, leasesPrefix+"killed", []byte("x")))
+	_, err = user.Submit(ctx, "other", "", job, payload.Tuning{})
+	require.NoError(t, err, "the lease of a pruning that was killed runs out")
+	require.ErrorIs(t, operator.renewLease(ctx, leasesPrefix+"slept", time.Now().Add(-leaseTime)), errLeaseLost)
 }

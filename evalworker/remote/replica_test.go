@@ -3,6 +3,7 @@ package remote
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -14,16 +15,40 @@ import (
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
+// linkTo returns the link of a new machine to the store in a folder.
+func linkTo(t *testing.T, dir string) *Link {
+	s, err := store.Open(t.Context(), dir)
+	require.NoError(t, err)
+	l := &Link{config: &Config{Store: s, Cache: t.TempDir()}, close: func() {}}
+	t.Cleanup(l.Close)
+	return l
+}
+
+// TestLongJournal reads more entries than are fetched at a time, which must count in their order.
+func TestLongJournal(t *testing.T) {
+	const entries = 3*collectors + 5
+	ctx, m := t.Context(), linkTo(t, t.TempDir()).config
+	written := journal{Header: Header{Name: journalName("id", "")}}
+	for i := range entries {
+		ok, err := written.claim(ctx, m, map[string]file{"last": {Digest: strconv.Itoa(i + 1)}, strconv.Itoa(i): {Digest: "x"}})
+		require.True(t, ok, err)
+	}
+	j := journal{Header: written.Header}
+	for _, end := range []int{21, -1} {
+		require.NoError(t, j.read(ctx, m, end))
+		if end < 0 {
+			end = entries
+		}
+		require.Equal(t, strconv.Itoa(end), j.files["last"].Digest)
+		require.Len(t, j.files, end+1)
+	}
+	require.ErrorIs(t, j.read(ctx, m, entries+1), store.ErrNotFound)
+}
+
 // TestReplicas lets two machines work on one journal.
 func TestReplicas(t *testing.T) {
 	ctx, dir, texts := t.Context(), t.TempDir(), t.TempDir()
-	machine := func() *Link {
-		s, err := store.Open(ctx, dir)
-		require.NoError(t, err)
-		l := &Link{config: &Config{Store: s, Cache: t.TempDir()}, close: func() {}}
-		t.Cleanup(l.Close)
-		return l
-	}
+	machine := func() *Link { return linkTo(t, dir) }
 	require.NoError(t, durable.Write(filepath.Join(texts, "a", "1.txt"), []byte("text")))
 	job := jobs.Run{Text: filepath.Join(texts, "a", "*.txt") + ",general", Bank: "/laptop/banks", Deployable: jobs.DeployableGGUF, Target: "size=2MB"}
 	job.SetDefaults()

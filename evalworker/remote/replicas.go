@@ -177,8 +177,13 @@ func (l *Link) begin(ctx context.Context, folder string, h Header, start func(in
 	}
 	h.Name = journalName(h.ID, start(durable.EncodeJSON(h.Inputs)))
 	// The header comes first, so that nobody prunes the inputs while they are sent.
-	if err := l.config.Store.Put(ctx, headersPrefix+h.Name, durable.EncodeJSON(h)); err != nil {
-		return "", err
+	for pruned := true; pruned; { // which may have removed an earlier header of this name
+		if err = l.config.Store.Put(ctx, headersPrefix+h.Name, durable.EncodeJSON(h)); err == nil {
+			pruned, err = l.config.awaitPrunings(ctx)
+		}
+		if err != nil {
+			return "", err
+		}
 	}
 	if err := l.config.sendInputs(ctx, h.Inputs); err != nil {
 		return "", err

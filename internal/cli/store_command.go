@@ -34,19 +34,19 @@ store what they need.`,
 	return cmd
 }
 
-// inventory opens the store of --store and lists it.
-func (s *session) inventory(ctx context.Context) (v remote.Inventory, err error) {
+// openGivenStore opens the store of --store.
+func (s *session) openGivenStore(ctx context.Context) error {
 	if s.store == "" {
-		return v, usagef("--store: no store is given, and PARETOPRESS_STORE is not set")
+		return usagef("--store: no store is given, and PARETOPRESS_STORE is not set")
 	}
-	if err := s.openStore(ctx, ""); err != nil {
-		return v, err
-	}
-	return s.remote.Inventory(ctx)
+	return s.openStore(ctx, "")
 }
 
 func (s *session) storeList(ctx context.Context) error {
-	v, err := s.inventory(ctx)
+	if err := s.openGivenStore(ctx); err != nil {
+		return err
+	}
+	v, err := s.remote.Inventory(ctx)
 	if err != nil {
 		return err
 	}
@@ -79,27 +79,25 @@ func (s *session) storePrune(ctx context.Context, age time.Duration, drop []stri
 	if age < 0 {
 		return usagef("--older-than: %v is negative", age)
 	}
-	p := remote.Pruning{Before: time.Now().Add(-age), Drop: drop}
-	v, err := s.inventory(ctx)
-	if err == nil {
-		p.Running, err = s.runningJobs(ctx)
+	if err := s.openGivenStore(ctx); err != nil {
+		return err
+	}
+	var r remote.Removal
+	prune := func(ctx context.Context) (err error) {
+		if r, err = s.planPruning(ctx, remote.Pruning{Before: time.Now().Add(-age), Drop: drop}); err != nil || dry {
+			return err
+		}
+		return s.remote.Remove(ctx, r)
+	}
+	var err error
+	verb := "would remove"
+	if dry {
+		err = prune(ctx)
+	} else {
+		verb, err = "removed", s.remote.Exclusively(ctx, prune)
 	}
 	if err != nil {
 		return err
-	}
-	for _, id := range drop {
-		if slices.Contains(p.Running, id) {
-			return usagef("%s is at work; end it first: paretopress jobs cancel %[1]s%s", id, s.serverFlags())
-		}
-		if !slices.ContainsFunc(v.Holders, func(h remote.Holder) bool { return h.ID == id }) {
-			return usagef("the store has no job %s; paretopress store ls lists them", id)
-		}
-	}
-	r, verb := v.Plan(p), "would remove"
-	if !dry {
-		if verb, err = "removed", s.remote.Remove(ctx, r); err != nil {
-			return err
-		}
 	}
 	if len(r.Unknown) > 0 {
 		s.say("models, banks and files stay, since the store does not say what these jobs at work need: %s", strings.Join(r.Unknown, ", "))
@@ -112,6 +110,26 @@ func (s *session) storePrune(ctx context.Context, age time.Duration, drop []stri
 	}
 	s.printf("%s %d objects, %s\n", verb, r.Objects, megabytes(r.Bytes))
 	return nil
+}
+
+// planPruning returns what a pruning removes, given the jobs that run now.
+func (s *session) planPruning(ctx context.Context, p remote.Pruning) (r remote.Removal, err error) {
+	v, err := s.remote.Inventory(ctx)
+	if err == nil {
+		p.Running, err = s.runningJobs(ctx)
+	}
+	if err != nil {
+		return r, err
+	}
+	for _, id := range p.Drop {
+		if slices.Contains(p.Running, id) {
+			return r, usagef("%s is at work; end it first: paretopress jobs cancel %[1]s%s", id, s.serverFlags())
+		}
+		if !slices.ContainsFunc(v.Holders, func(h remote.Holder) bool { return h.ID == id }) {
+			return r, usagef("the store has no job %s; paretopress store ls lists them", id)
+		}
+	}
+	return v.Plan(p), nil
 }
 
 // runningJobs returns the ids of the jobs that run on the server, if there is one.
