@@ -17,7 +17,7 @@ import (
 
 // Running returns the ids of the jobs that run in a namespace, and of their parts.
 func Running(ctx context.Context, c client.Client, namespace string) ([]string, error) {
-	list, err := executions(ctx, c, namespace, "=", math.MaxInt)
+	list, err := executions(ctx, c, namespace, isRunning, math.MaxInt)
 	var ids []string
 	for _, e := range list {
 		ids = append(ids, e.GetExecution().GetWorkflowId())
@@ -25,11 +25,13 @@ func Running(ctx context.Context, c client.Client, namespace string) ([]string, 
 	return ids, err
 }
 
-// executions lists about so many workflows of jobs, the latest first, whose status is (=) or is not
-// (!=) running.
-func executions(ctx context.Context, c client.Client, namespace, is string, most int) (all []*workflowpb.WorkflowExecutionInfo, err error) {
+const isRunning = "ExecutionStatus = 'Running'"
+
+// executions lists about so many workflows of jobs, the latest first, that meet a condition in
+// Temporal's language of list filters.
+func executions(ctx context.Context, c client.Client, namespace, condition string, most int) (all []*workflowpb.WorkflowExecutionInfo, err error) {
 	ask := &workflowservice.ListWorkflowExecutionsRequest{Namespace: namespace, PageSize: 100,
-		Query: fmt.Sprintf("ExecutionStatus %s 'Running' AND WorkflowType IN ('%s', '%s', '%s')", is, WorkflowCompress, WorkflowFinetune, WorkflowSubnets)}
+		Query: fmt.Sprintf("%s AND WorkflowType IN ('%s', '%s', '%s')", condition, WorkflowCompress, WorkflowFinetune, WorkflowSubnets)}
 	for {
 		page, err := c.ListWorkflow(ctx, ask)
 		if err != nil {
@@ -56,7 +58,7 @@ type Job struct {
 
 // Jobs returns the jobs that run in a namespace, without their parts.
 func Jobs(ctx context.Context, c client.Client, namespace string) ([]Job, error) {
-	list, err := executions(ctx, c, namespace, "=", math.MaxInt)
+	list, err := executions(ctx, c, namespace, isRunning, math.MaxInt)
 	return jobsOf(list), err
 }
 
@@ -66,8 +68,18 @@ const mostEnded = 100
 // Ended returns the jobs that have ended last in a namespace, each once, with its last end. Some
 // may have been started again.
 func Ended(ctx context.Context, c client.Client, namespace string) ([]Job, error) {
-	list, err := executions(ctx, c, namespace, "!=", mostEnded)
+	list, err := executions(ctx, c, namespace, "ExecutionStatus != 'Running'", mostEnded)
 	return jobsOf(list), err
+}
+
+// LastOfSchedule returns the job that has completed last among those that a Temporal Schedule has
+// started. It is the zero Job if there is none.
+func LastOfSchedule(ctx context.Context, c client.Client, namespace, schedule string) (Job, error) {
+	list, err := executions(ctx, c, namespace, fmt.Sprintf("ExecutionStatus = 'Completed' AND TemporalScheduledById = %q", schedule), 1)
+	if all := jobsOf(list); len(all) > 0 {
+		return all[0], nil
+	}
+	return Job{}, err
 }
 
 // Describe returns the last start of the job with an id. The error is a [*serviceerror.NotFound] if

@@ -81,6 +81,8 @@ func TestSubmitAndLeave(t *testing.T) {
 	require.NotContains(t, s.ask("desk", "jobs", "watch", "--json", id), `"failed": [`)
 	require.Equal(t, row{ID: id, State: "done", Target: "bpw=6", Team: "red"}, s.await("desk", func(row) bool { return true }))
 	checkFront(t, s.bring(id), want)
+	extend := s.on("desk", nil, "jobs", "extend", id, "--tokens", "1k")
+	extend.says(t, id+" is done: there is nothing left to change")
 	file := filepath.Join(t.TempDir(), "best.gguf")
 	s.ask("desk", "export", id, "best", "--out", file)
 	require.FileExists(t, file+".md")
@@ -164,7 +166,19 @@ func TestServicePage(t *testing.T) {
 	container.says(t, "evaluations at once")
 	require.NoError(t, unit.Process.Signal(syscall.SIGTERM))
 	unit.succeeds(t)
-	require.NotEqual(t, filepath.Base(s.bring(first)), filepath.Base(s.bring(night(first))))
+	second := night(first)
+	require.NotEqual(t, filepath.Base(s.bring(first)), filepath.Base(s.bring(second)))
+	export := strings.Fields(regexp.MustCompile(`(?m)^paretopress (export [^#]*)`).FindStringSubmatch(block("sh"))[1])
+	export[slices.Index(export, ".")] = t.TempDir()
+	for began := time.Now(); ; time.Sleep(300 * time.Millisecond) { // the server's lists lag behind its workflows
+		morning := s.on("desk", nil, export...)
+		if morning.succeeds(t); strings.Contains(morning.err.String(), " is "+second) {
+			break
+		}
+		require.Less(t, time.Since(began), time.Minute, morning.err.String())
+	}
+	require.Contains(t, s.ask("desk", "jobs", "--team", "search"), second)
+	require.Empty(t, s.ask("desk", "jobs", "--team", "other"))
 	require.Regexp(t, `"level":"INFO","msg":"step completed","machine":".+","job":"nightly-.+","step":"WriteFiles"`, container.err.String())
 
 	_, err = c.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: "wrong", TaskQueue: flag("task-queue")}, flag("type"), "size: 2MB\nout: /etc")

@@ -75,7 +75,8 @@ func (s *session) bringRun(cmd *cobra.Command, args []string) error {
 func none(string) bool { return false }
 
 // findJournal returns the journal of the run with an id, and opens its store: the one that the user
-// or the server names. It returns none if nobody knows the run.
+// or the server names. The id of a schedule stands for the last run that it has finished. It
+// returns none if nobody knows the run.
 func (s *session) findJournal(ctx context.Context, id string) (string, error) {
 	j := workflows.Job{ID: id}
 	b, unreached := s.connect(ctx)
@@ -83,6 +84,9 @@ func (s *session) findJournal(ctx context.Context, id string) (string, error) {
 		defer b.close(s)
 		if known, err := workflows.Describe(ctx, b.client, id); err == nil {
 			j = known
+		} else if last, err := workflows.LastOfSchedule(ctx, b.client, b.namespace, id); err == nil && last.ID != "" {
+			s.say("the last finished run of schedule %s is %s, of %s", id, last.ID, clock(last.Ended))
+			j = last
 		}
 	}
 	if s.store = cmp.Or(s.store, j.Run.Store); s.store == "" {

@@ -86,6 +86,8 @@ func TestSpeedOfCache(t *testing.T) {
 	require.NotContains(t, r.out, "-ctk")
 	r = run(types+",cache:f16=9e5", memory...)
 	require.Contains(t, r.err, "a shorter --context is faster")
+	require.Regexp(t, "that has failed: .* a shorter --context is faster", run(types+",cache:f16=9e5", memory...).err)
+	require.Contains(t, call(t, env, "jobs").out, "a shorter --context is faster")
 	r = run(types, "--size", "10MB", "--speed", "2e5") // the original fits, and is too slow
 	require.Contains(t, r.out, "\nmore ", r.err)
 	r = run(types+",card=1075000000,cpu:block=0/0,cpu:f16=90/1", "--size", "3MB")

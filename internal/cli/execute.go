@@ -58,6 +58,9 @@ func (s *session) execute(ctx context.Context, rf runFlags, k jobKind, p jobLoca
 		running = false
 	}
 	if p.exists && !rf.resume && !running {
+		if why := whyFailed(p.folder); why != "" {
+			return usagef("%s holds a %s of this job that has failed: %s; add --resume to try it again", p.folder, k.name, why)
+		}
 		return usagef("%s holds an unfinished %s of this job; add --resume to continue it", p.folder, k.name)
 	}
 	if err := s.registerRun(p.id, p.folder); err != nil {
@@ -121,7 +124,7 @@ func (s *session) execute(ctx context.Context, rf runFlags, k jobKind, p jobLoca
 	case errors.Is(err, errCancelled):
 		err = errors.Join(err, markStopped(p.folder, stateCancelled))
 	case !errors.Is(err, errNoServer): // which may have it still
-		err = errors.Join(err, markStopped(p.folder, stateFailed))
+		err = errors.Join(err, markFailed(p.folder, err))
 	}
 	if b.embedded() {
 		for _, other := range b.others(ctx, p.id) {

@@ -20,12 +20,14 @@ import (
 )
 
 func (s *session) jobsCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "jobs",
-		Short: "List, watch, pause, resume, stop, cancel, extend or remove jobs: runs, trainings and searches of nas",
-		Args:  exactArgs(0, ""),
-		RunE:  func(cmd *cobra.Command, _ []string) error { return s.jobsList(cmd.Context()) },
+	list := func(use, short string) *cobra.Command {
+		var team string
+		cmd := &cobra.Command{Use: use, Short: short, Args: exactArgs(0, ""),
+			RunE: func(cmd *cobra.Command, _ []string) error { return s.jobsList(cmd.Context(), team) }}
+		cmd.Flags().StringVar(&team, "team", "", "list only the jobs of this team")
+		return cmd
 	}
+	cmd := list("jobs", "List, watch, pause, resume, stop, cancel, extend or remove jobs: runs, trainings and searches of nas")
 	s.storeFlag(cmd.PersistentFlags())
 	one := func(use, short string, f func(ctx context.Context, b *backend, id string) error) *cobra.Command {
 		return &cobra.Command{
@@ -63,8 +65,7 @@ func (s *session) jobsCommand() *cobra.Command {
 		}
 	}
 	cmd.AddCommand(
-		&cobra.Command{Use: "list", Short: "List the runs and trainings of the data folder", Args: exactArgs(0, ""),
-			RunE: func(cmd *cobra.Command, _ []string) error { return s.jobsList(cmd.Context()) }},
+		list("list", "List the runs and trainings of the data folder, and the jobs that the server knows"),
 		look("show", "Print the status of a run or training", s.jobShow),
 		look("watch", "Follow a run or training to its end", s.jobWatch),
 		one("pause", "Pause a run or training", update(workflows.UpdatePause, "paused")),

@@ -33,14 +33,24 @@ func (s *session) idle(id, folder string) error {
 	return idleError{row: row, resume: s.resumeCommand(id)}
 }
 
-// checkAtWork returns an [idleError] if a job that has a folder here is not at work on the server.
+// checkAtWork returns an [idleError] if a job that has a folder here is not at work on the server,
+// and an error with the state of any other job that has ended there.
 func (s *session) checkAtWork(ctx context.Context, b *backend, id string) error {
 	_, running, err := b.running(ctx, id)
 	if err != nil || running {
 		return err
 	}
-	folder, err := s.findJob(id, "run")
-	if err != nil {
+	folder, unknown := s.findJob(id, "run")
+	if unknown != nil || stopReason(folder) == stateDetached {
+		row := jobRow{ID: id, State: stateUnfinished, Elsewhere: true}
+		if err := b.liveRow(ctx, &row); err != nil {
+			return err
+		}
+		if !row.Ended.IsZero() { // no idleError, since no folder here has the job's state
+			return errors.New(idleError{row: row, resume: s.resumeCommand(id)}.Error())
+		}
+	}
+	if unknown != nil {
 		return nil // the server says that it does not know it
 	}
 	return s.idle(id, folder)

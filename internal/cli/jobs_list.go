@@ -55,8 +55,8 @@ func (r jobRow) open() bool {
 }
 
 // jobsList prints the runs and trainings of the data folder. The states of running ones come from
-// the server, if there is one.
-func (s *session) jobsList(ctx context.Context) error {
+// the server, if there is one. A team limits the list to its jobs.
+func (s *session) jobsList(ctx context.Context, team string) error {
 	ids, folders, err := s.listRuns()
 	if err != nil {
 		return err
@@ -68,7 +68,7 @@ func (s *session) jobsList(ctx context.Context) error {
 	if err == nil {
 		defer b.close(s)
 	}
-	rows, still, others := []jobRow{}, []string{}, map[place]*backend{}
+	rows, others := []jobRow{}, map[place]*backend{}
 	defer func() {
 		for _, other := range others {
 			if other != nil {
@@ -98,7 +98,6 @@ func (s *session) jobsList(ctx context.Context) error {
 		}
 		if row.State == stateUnfinished || slices.Contains(standing, row.State) {
 			row.Resume = s.resumeCommand(row.ID)
-			still = append(still, row.ID)
 		}
 		rows = append(rows, row)
 	}
@@ -109,8 +108,13 @@ func (s *session) jobsList(ctx context.Context) error {
 		}
 		rows = append(rows, elsewhere...)
 	}
+	rows = slices.DeleteFunc(rows, func(r jobRow) bool { return team != "" && r.Team != team })
 	if s.json {
 		return s.printJSON(rows)
+	}
+	if len(rows) == 0 && team != "" {
+		s.say("the server knows no jobs of team %s", team)
+		return nil
 	}
 	if len(rows) == 0 {
 		s.say("no runs or trainings in %s yet; start one with: paretopress run", s.runsDir())
@@ -138,9 +142,13 @@ func (s *session) jobsList(ctx context.Context) error {
 			r.Team, strings.Join(r.Workers, ",")}[:len(head)])
 	}
 	table(s.Stdout, head, cells)
+	var still []string
 	for _, r := range rows {
 		if r.Why != "" {
 			s.printf("%s: %s\n", r.ID, r.Why)
+		}
+		if r.Resume != "" {
+			still = append(still, r.ID)
 		}
 	}
 	switch len(still) {
@@ -169,7 +177,7 @@ func readJobRow(id, folder string) (jobRow, error) {
 	row, err := readRow(id, folder)
 	// A job that is done may have been extended and interrupted.
 	if why := stopReason(folder); err == nil && (why == stateInterrupted || why != "" && row.State != stateDone) {
-		row.State, row.Phase = why, ""
+		row.State, row.Phase, row.Why = why, "", whyFailed(folder)
 	}
 	row.Started = changed(folder, jobdir.ID)
 	if row.done() {

@@ -114,7 +114,7 @@ func (b *backend) liveRow(ctx context.Context, row *jobRow) error {
 	}
 	row.Team = j.Run.Tuning.Team
 	if payload.Hosted(j.Run.Folder) && !row.Elsewhere && !row.done() { // workers have taken it over
-		row.State = stateDetached
+		row.State, row.Why = stateDetached, ""
 	}
 	if j.Status != enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING {
 		b.endedRow(ctx, j, row)
@@ -124,7 +124,7 @@ func (b *backend) liveRow(ctx context.Context, row *jobRow) error {
 		row.State, row.Why = errOtherKey.Error(), oneLine(err)
 		return nil
 	}
-	row.State = "running"
+	row.State, row.Why = "running", ""
 	st, err := b.status(ctx, row.ID)
 	if err != nil || st.Waiting(time.Now()) { // queries are answered by workers
 		row.State = "waiting for a worker"

@@ -20,7 +20,7 @@ const (
 	stateUnfinished  = "unfinished"    // nobody knows
 )
 
-// standing are the states that the folder of a job tells, each by an empty file of that name.
+// standing are the states that the folder of a job tells, each by a file of that name.
 var standing = []string{stateInterrupted, stateCancelled, stateFailed, stateKilled, stateDetached}
 
 // stopReason returns why the job in a folder stands still, as far as the folder tells, or "".
@@ -55,4 +55,19 @@ func markStopped(folder, state string) error {
 		return nil
 	}
 	return durable.Write(filepath.Join(folder, state), nil)
+}
+
+// markFailed notes that the job in a folder has failed and, if the disk has room for it, why.
+func markFailed(folder string, cause error) error {
+	err := markStopped(folder, stateFailed)
+	if err == nil {
+		_ = os.WriteFile(filepath.Join(folder, stateFailed), []byte(oneLine(cause)), 0o644)
+	}
+	return err
+}
+
+// whyFailed returns why the job in a folder has failed, or "" if the folder does not say that it has.
+func whyFailed(folder string) string {
+	why, _ := os.ReadFile(filepath.Join(folder, stateFailed))
+	return string(why)
 }

@@ -25,7 +25,7 @@ const (
 	Store = "store"      // the store that the job was started with
 	Place = "place.json" // the server that it was started on
 
-	// Empty files that say why the job is not running.
+	// Files that say why the job is not running. They are empty, but Failed has the error.
 	Interrupted = "interrupted"
 	Cancelled   = "cancelled"
 	Failed      = "failed"
