@@ -32,6 +32,9 @@ func Compress(ctx workflow.Context, in payload.RunInput) (payload.RunResult, err
 	if err != nil {
 		p.salvage(ctx)
 	}
+	if p.control.Budget != p.in.Budget {
+		res.Budget = p.control.Budget
+	}
 	if ctx.Err() != nil {
 		return res, ctx.Err()
 	}
@@ -64,6 +67,11 @@ func (p *pipeline) take(in payload.RunInput) {
 func (p *pipeline) intake(ctx workflow.Context) error {
 	info := workflow.GetInfo(ctx)
 	p.in.Tuning.Key = KeyOf(info.TaskQueueName)
+	if team := p.in.Tuning.Team; team != "" && workflow.GetVersion(ctx, "a refused job has its team", workflow.DefaultVersion, 1) == 1 {
+		if err := workflow.UpsertMemo(ctx, map[string]any{"team": team}); err != nil {
+			return err
+		}
+	}
 	ask := payload.IntakeInput{Run: p.in, ID: info.WorkflowExecution.ID, Start: info.FirstRunID}
 	in, err := do[payload.RunInput](turn(ctx, turnPrepare), p.in.Tuning, ActivityIntake, "a folder for the job", ask)
 	if err != nil {

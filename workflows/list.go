@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	enumspb "go.temporal.io/api/enums/v1"
@@ -72,14 +73,16 @@ func Ended(ctx context.Context, c client.Client, namespace string) ([]Job, error
 	return jobsOf(list), err
 }
 
-// LastOfSchedule returns the job that has completed last among those that a Temporal Schedule has
-// started. It is the zero Job if there is none.
-func LastOfSchedule(ctx context.Context, c client.Client, namespace, schedule string) (Job, error) {
-	list, err := executions(ctx, c, namespace, fmt.Sprintf("ExecutionStatus = 'Completed' AND TemporalScheduledById = %q", schedule), 1)
-	if all := jobsOf(list); len(all) > 0 {
-		return all[0], nil
+// OfSchedule returns the ids of the latest jobs that a Temporal Schedule has started, the last one
+// first. [Describe] says what has become of them, since a job may have been started again by hand.
+func OfSchedule(ctx context.Context, c client.Client, namespace, schedule string) (ids []string, err error) {
+	list, err := executions(ctx, c, namespace, fmt.Sprintf("TemporalScheduledById = %q", schedule), mostEnded)
+	all := jobsOf(list)
+	slices.SortStableFunc(all, func(a, b Job) int { return b.Started.Compare(a.Started) })
+	for _, j := range all {
+		ids = append(ids, j.ID)
 	}
-	return Job{}, err
+	return ids, err
 }
 
 // Describe returns the last start of the job with an id. The error is a [*serviceerror.NotFound] if

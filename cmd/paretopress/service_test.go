@@ -83,7 +83,8 @@ func TestSubmitAndLeave(t *testing.T) {
 	checkFront(t, s.bring(id), want)
 	extend := s.on("desk", nil, "jobs", "extend", id, "--tokens", "1k")
 	extend.says(t, id+" is done: there is nothing left to change")
-	file := filepath.Join(t.TempDir(), "best.gguf")
+	require.Equal(t, id+" is done\n", s.ask("desk", "jobs", "resume", id))
+	file := filepath.Join(t.TempDir(), "best.gguf.tmp")
 	s.ask("desk", "export", id, "best", "--out", file)
 	require.FileExists(t, file+".md")
 	inputs, err := filepath.Glob(filepath.Join(s.dir, "desk", "store-cache", "*", "inputs"))
@@ -180,6 +181,19 @@ func TestServicePage(t *testing.T) {
 	require.Contains(t, s.ask("desk", "jobs", "--team", "search"), second)
 	require.Empty(t, s.ask("desk", "jobs", "--team", "other"))
 	require.Regexp(t, `"level":"INFO","msg":"step completed","machine":".+","job":"nightly-.+","step":"WriteFiles"`, container.err.String())
+
+	require.NoError(t, os.Remove(job[3])) // the third night fails
+	require.NoError(t, schedule.Trigger(t.Context(), client.ScheduleTriggerOptions{Overlap: enumspb.SCHEDULE_OVERLAP_POLICY_ALLOW_ALL}))
+	third := s.await("desk", func(r row) bool { return r.State == "failed" })
+	require.Equal(t, "search", third.Team)
+	var stale struct {
+		Run   string
+		Notes []string
+	}
+	require.NoError(t, json.Unmarshal([]byte(s.ask("desk", append(export, "--json")...)), &stale))
+	require.Equal(t, second, stale.Run)
+	require.Equal(t, []string{"a later one is not done: " + third.ID + " (failed); " + third.Why}, stale.Notes)
+	require.Contains(t, s.ask("desk", "jobs", "show", flag("schedule-id")), third.Why)
 
 	_, err = c.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: "wrong", TaskQueue: flag("task-queue")}, flag("type"), "size: 2MB\nout: /etc")
 	require.NoError(t, err)

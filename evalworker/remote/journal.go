@@ -80,7 +80,7 @@ func (m *Config) Header(ctx context.Context, name string) (h Header, err error) 
 		return h, fault.Job("%q is not the name of a folder in a store", name)
 	}
 	if err = m.readJSON(ctx, headersPrefix+name, &h); errors.Is(err, store.ErrNotFound) {
-		return h, fault.Mark(store.ErrNotFound, fmt.Errorf("the folder of the run is no longer in store %s", m.Store))
+		return h, fault.Mark(store.ErrNotFound, fmt.Errorf("the folder of the run is no longer in store %s, which was pruned or emptied; hand the job over again", m.Store))
 	}
 	h.Name = name
 	return h, err

@@ -23,6 +23,8 @@ type Config struct {
 	Limit int64
 	// Card names the graphics card that llama.cpp computes on here; empty: none.
 	Card string
+	// Waits, if not nil, is told why a new job is held up.
+	Waits func(why string)
 
 	files   sync.Map // digests of local files, by [fileID]
 	mu      sync.Mutex

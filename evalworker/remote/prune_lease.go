@@ -81,6 +81,9 @@ func (m *Config) awaitPrunings(ctx context.Context) (waited bool, err error) {
 		if err != nil || len(names) == 0 {
 			return waited, err
 		}
+		if !waited && m.Waits != nil {
+			m.Waits("the store is being pruned; the job waits for the end of that, or for a minute if the pruning was killed")
+		}
 		for _, name := range names {
 			content, err := m.Store.Get(ctx, leasesPrefix+name)
 			if at, seen := since[string(content)]; err == nil && !seen {

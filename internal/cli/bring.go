@@ -10,12 +10,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/evalworker/writer"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobdir"
@@ -27,6 +29,20 @@ import (
 // readsRuns has the commands whose first argument may be a run that is not on this machine, and
 // whether they compute with its model.
 var readsRuns = map[string]bool{"front": false, "export": true, "report": true, "eval": true, "check": true}
+
+// broughtRun is what [session.bringRun] has found out about a run.
+type broughtRun struct {
+	run   string    // its id
+	ended time.Time // zero unless the server says that it has
+	file  string    // the path of its file, if an export asks for just that
+	notes []string  // why it may not be what the user wants
+}
+
+// noteOfRun warns about the run that is brought, also in the JSON of an export.
+func (s *session) noteOfRun(note string) {
+	s.say("warning %s", note)
+	s.brought.notes = append(s.brought.notes, note)
+}
 
 // bringRun copies the folder of the run that a command is about from its store, if it is not here
 // or has gone on there. A copy takes the place of the first argument.
@@ -55,14 +71,13 @@ func (s *session) bringRun(cmd *cobra.Command, args []string) error {
 	case errors.Is(err, fs.ErrNotExist) && cmd.Name() != "front":
 		return fmt.Errorf("%s has no result yet; see: paretopress jobs show %[1]s%s", args[0], s.serverFlags())
 	case err == nil && result.Partial && result.Ended != payload.EndedQuick && cmd.Name() != "front":
-		s.say("warning %s is not done, and this is its best so far; see: paretopress jobs show %[1]s%s", args[0], s.serverFlags())
-		s.unfinished = true
+		s.noteOfRun(fmt.Sprintf("%s is not done, and this is its best so far; see: paretopress jobs show %[1]s%s", args[0], s.serverFlags()))
 	}
 	args[0] = folder
 	if file, ok := s.writtenFile(cmd, args); ok {
 		_, err = s.bring(ctx, journal, false, func(name string) bool { return slices.Contains(file.Names(), name) })
 		if _, missing := os.Stat(filepath.Join(folder, file.Path)); err != nil || missing == nil {
-			s.brought = filepath.Join(folder, file.Path)
+			s.brought.file = filepath.Join(folder, file.Path)
 			return err
 		}
 	}
@@ -84,11 +99,13 @@ func (s *session) findJournal(ctx context.Context, id string) (string, error) {
 		defer b.close(s)
 		if known, err := workflows.Describe(ctx, b.client, id); err == nil {
 			j = known
-		} else if last, err := workflows.LastOfSchedule(ctx, b.client, b.namespace, id); err == nil && last.ID != "" {
-			s.say("the last finished run of schedule %s is %s, of %s", id, last.ID, clock(last.Ended))
+		} else if last, err := s.finishedOfSchedule(ctx, b, id); err != nil {
+			return "", err
+		} else if last.ID != "" {
 			j = last
 		}
 	}
+	s.brought.run, s.brought.ended = j.ID, j.Ended
 	if s.store = cmp.Or(s.store, j.Run.Store); s.store == "" {
 		switch {
 		case errors.Is(unreached, errNoAnswer):
@@ -104,12 +121,15 @@ func (s *session) findJournal(ctx context.Context, id string) (string, error) {
 		return "", err
 	}
 	journal, err := s.journalOf(ctx, j)
-	if errors.Is(err, errNotStored) && j.Started.IsZero() {
+	switch {
+	case !errors.Is(err, errNotStored):
+		return journal, err
+	case errors.Is(unreached, errNoAnswer): // which may know it as a schedule
+		return "", fmt.Errorf("%s is not a run of this machine or of the store, and %w", id, unreached)
+	case j.Started.IsZero():
 		return "", nil
-	} else if errors.Is(err, errNotStored) {
-		return "", fmt.Errorf("%s: %w; see paretopress jobs show %[1]s%[3]s", id, err, s.serverFlags())
 	}
-	return journal, err
+	return "", fmt.Errorf("%s: %w; see paretopress jobs show %[1]s%[3]s", id, err, s.serverFlags())
 }
 
 // bring copies a journal into a folder, with the job's inputs if they are wanted, and with some
@@ -190,16 +210,17 @@ func (s *session) exportBrought(in evalworker.ExportInput) error {
 	if in.Out == "" {
 		return usagef("--out: no path given")
 	}
-	out := fileIn(in.Out, filepath.Base(s.brought))
+	out := fileIn(in.Out, filepath.Base(s.brought.file))
 	if _, err := os.Lstat(out); err == nil && !in.Force {
 		return usagef("--out: %s exists; --force replaces it", out)
 	}
-	res := evalworker.ExportResult{Path: out, Format: evalworker.FormatGGUF}
-	if s.unfinished {
-		res.Notes = []string{"the run is not done"}
-	}
-	to := front.File{Path: out}.Names()
-	for i, from := range (front.File{Path: s.brought}).Names() {
+	res := struct {
+		evalworker.ExportResult
+		Run   string    `json:"run"`
+		Ended time.Time `json:"ended,omitzero"`
+	}{evalworker.ExportResult{Path: out, Format: evalworker.FormatGGUF, Notes: s.brought.notes}, s.brought.run, s.brought.ended}
+	to := append([]string{out}, writer.Beside(out)...)
+	for i, from := range (front.File{Path: s.brought.file}).Names() {
 		n, err := copyWhole(from, to[i])
 		if i == 0 {
 			res.Bytes = n

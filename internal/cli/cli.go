@@ -60,12 +60,11 @@ type session struct {
 	looked       time.Time        // whether the store was emptied
 	metrics      *metrics.Metrics // of the workers; nil if nobody asked for them
 
-	log        *slog.Logger // takes the messages of a command that stays; nil for others
-	daemon     *daemon      // the same command's state
-	brought    string       // file of a run that export has brought from the store, and only copies
-	beside     besideJob    // of a dry run
-	unfinished bool         // that run is not done
-	team       teamFlags
+	log     *slog.Logger // takes the messages of a command that stays; nil for others
+	daemon  *daemon      // the same command's state
+	brought broughtRun   // from the store, for the command to read
+	beside  besideJob    // of a dry run
+	team    teamFlags
 
 	models map[string]*model.Checkpoint // open ones, by path
 

@@ -274,6 +274,11 @@ func (s *session) resumeStored(ctx context.Context, b *backend, id string) (bool
 	if err != nil || j.Status == enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING && b.leftFor(ctx, &j) == 0 || !b.stays() {
 		return false, err
 	}
+	var result payload.RunResult
+	if j.Status == enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED && !j.Run.Quick && payload.Hosted(j.Run.Folder) &&
+		b.client.GetWorkflow(ctx, id, "").Get(ctx, &result) == nil && !result.Stopped {
+		return true, s.printUpdate(id, "is done", payload.Control{Budget: cmp.Or(result.Budget, j.Run.Budget)}, nil)
+	}
 	if s.store = cmp.Or(s.store, j.Run.Store); s.store == "" {
 		return false, nil
 	}

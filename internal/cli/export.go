@@ -52,7 +52,7 @@ calibrated on.`,
 					return usagef("--split: %w", err)
 				}
 			}
-			if s.brought != "" {
+			if s.brought.file != "" {
 				return s.exportBrought(in)
 			}
 			if args, err = s.subject(cmd, args); err != nil {

@@ -118,6 +118,9 @@ func (s *session) withJob(ctx context.Context, run string, f func(context.Contex
 		return err
 	}
 	defer b.close(s)
+	if unknown != nil {
+		id = s.lastOfSchedule(ctx, b, id)
+	}
 	if unknown != nil && !s.external() { // otherwise it may be another machine's
 		if _, status, err := b.execution(ctx, id); err == nil && status == enumspb.WORKFLOW_EXECUTION_STATUS_UNSPECIFIED {
 			return unknown
@@ -162,6 +165,9 @@ func (s *session) jobResume(ctx context.Context, run string) error {
 	}
 	if err == nil {
 		defer b.close(s)
+		if unknown != nil {
+			id = s.lastOfSchedule(ctx, b, id)
+		}
 		if folder == "" || stopReason(folder) == stateDetached {
 			if done, err := s.resumeStored(ctx, b, id); done || err != nil {
 				return err
@@ -244,7 +250,7 @@ func (s *session) jobShow(ctx context.Context, b *backend, id string) error {
 // printStatus prints the status of a job and, for a search for subnetworks, of its present step.
 func (s *session) printStatus(b *backend, id string, st payload.Status) {
 	fmt.Fprintf(s.Stdout, "run     %s\nfolder  %s\nphase   %s", id, st.Folder, st.Phase)
-	if st.Paused {
+	if st.Paused && st.Phase != payload.PhaseDone {
 		fmt.Fprint(s.Stdout, " (paused)")
 	}
 	if st.Waiting(time.Now()) {

@@ -18,6 +18,9 @@ type idleError struct {
 }
 
 func (e idleError) Error() string {
+	if e.row.State == stateQuick {
+		return fmt.Sprintf("%s is %s: there is nothing left to change; it searches for a better file after: %s", e.row.ID, e.row.State, e.resume)
+	}
 	if e.row.done() {
 		return fmt.Sprintf("%s is %s: there is nothing left to change", e.row.ID, e.row.State)
 	}
@@ -42,11 +45,12 @@ func (s *session) checkAtWork(ctx context.Context, b *backend, id string) error 
 	}
 	folder, unknown := s.findJob(id, "run")
 	if unknown != nil || stopReason(folder) == stateDetached {
-		row := jobRow{ID: id, State: stateUnfinished, Elsewhere: true}
-		if err := b.liveRow(ctx, &row); err != nil {
+		switch row, err := b.serverRow(ctx, id); {
+		case err != nil:
 			return err
-		}
-		if !row.Ended.IsZero() { // no idleError, since no folder here has the job's state
+		case row.State == stateFailed && row.Folder == "":
+			return fmt.Errorf("%s was refused, and has to be handed over again: %s", id, row.Why)
+		case !row.Ended.IsZero(): // no idleError, since no folder here has the job's state
 			return errors.New(idleError{row: row, resume: s.resumeCommand(id)}.Error())
 		}
 	}

@@ -63,7 +63,7 @@ func (b *backend) endedRow(ctx context.Context, j workflows.Job, row *jobRow) {
 		}
 		var result payload.RunResult
 		if b.client.GetWorkflow(ctx, j.ID, "").Get(ctx, &result) == nil { // which needs its key
-			row.Tokens = result.Tokens
+			row.Tokens, row.Budget = result.Tokens, cmp.Or(result.Budget, row.Budget)
 		}
 	case enumspb.WORKFLOW_EXECUTION_STATUS_FAILED:
 		if told && row.State != stateFailed {
@@ -103,6 +103,13 @@ func hostOf(identity string) string {
 	return identity
 }
 
+// serverRow returns the row of a job as the server alone knows it.
+func (b *backend) serverRow(ctx context.Context, id string) (jobRow, error) {
+	row := jobRow{ID: id, State: stateUnfinished, Elsewhere: true}
+	err := b.liveRow(ctx, &row)
+	return row, err
+}
+
 // liveRow adds the server's information about a job.
 func (b *backend) liveRow(ctx context.Context, row *jobRow) error {
 	j, err := workflows.Describe(ctx, b.client, row.ID)
@@ -112,7 +119,7 @@ func (b *backend) liveRow(ctx context.Context, row *jobRow) error {
 	if err != nil {
 		return err
 	}
-	row.Team = j.Run.Tuning.Team
+	row.Team, row.Folder = j.Run.Tuning.Team, cmp.Or(row.Folder, j.Run.Folder)
 	if payload.Hosted(j.Run.Folder) && !row.Elsewhere && !row.done() { // workers have taken it over
 		row.State, row.Why = stateDetached, ""
 	}

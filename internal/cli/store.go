@@ -75,7 +75,7 @@ func (s *session) openStore(ctx context.Context, folder string) error {
 	if opened.New() {
 		s.say("store   %s was empty: machines that are to work together need the same one", opened)
 	}
-	s.remote = &remote.Config{Store: opened, Cache: filepath.Join(s.data, storeCacheDir, opened.ID())}
+	s.remote = &remote.Config{Store: opened, Cache: filepath.Join(s.data, storeCacheDir, opened.ID()), Waits: func(why string) { s.say("%s", why) }}
 	if s.storeCache != "" {
 		if s.remote.Limit, err = jobs.ParseSize(s.storeCache); err != nil {
 			return usagef("--store-cache: %w", err)

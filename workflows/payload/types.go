@@ -94,6 +94,7 @@ type RunResult struct {
 	Tokens  int64        `json:"tokens"` // tokens that the search evaluated candidates on
 	Stopped bool         `json:"stopped,omitempty"`
 	Report  ReportResult `json:"report"`
+	Budget  int64        `json:"budget,omitempty"` // in tokens, if it was extended
 }
 
 // PrepareInput is the input of activity workflows.ActivityPrepare, which reads job.yaml, opens

@@ -1,0 +1,57 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	enumspb "go.temporal.io/api/enums/v1"
+
+	"github.com/paretopress/paretopress/workflows"
+)
+
+// The id of a Temporal Schedule stands for one of its runs, unless a job has that id too: for the
+// last one where a job is watched or changed, and for the last finished one where results are read.
+
+// lastOfSchedule returns the id of a job: the given one or, for a schedule, that of its last run.
+func (s *session) lastOfSchedule(ctx context.Context, b *backend, id string) string {
+	if _, status, err := b.execution(ctx, id); err != nil || status != enumspb.WORKFLOW_EXECUTION_STATUS_UNSPECIFIED {
+		return id
+	}
+	ids, _ := workflows.OfSchedule(ctx, b.client, b.namespace, id) // without any, the id is unknown
+	if len(ids) == 0 {
+		return id
+	}
+	s.say("the last run of schedule %s is %s", id, ids[0])
+	return ids[0]
+}
+
+// finishedOfSchedule returns the last finished run of a schedule, and warns if a later one has
+// failed or is at work. It returns the zero Job if no schedule of that id has started any.
+func (s *session) finishedOfSchedule(ctx context.Context, b *backend, schedule string) (workflows.Job, error) {
+	ids, _ := workflows.OfSchedule(ctx, b.client, b.namespace, schedule) // without any, the id is unknown
+	later := ""
+	for _, id := range ids {
+		j, err := workflows.Describe(ctx, b.client, id)
+		if err != nil {
+			return j, err
+		}
+		if j.Status == enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED {
+			s.say("the last finished run of schedule %s is %s, of %s", schedule, id, clock(j.Ended))
+			if later != "" {
+				s.noteOfRun("a later one is not done: " + later)
+			}
+			return j, nil
+		}
+		if later == "" {
+			row, err := b.serverRow(ctx, id)
+			if err != nil {
+				return j, err
+			}
+			later = joinNotes(fmt.Sprintf("%s (%s)", id, row.State), row.Why)
+		}
+	}
+	if later != "" {
+		return workflows.Job{}, fmt.Errorf("schedule %s has no finished run; its last one is %s", schedule, later)
+	}
+	return workflows.Job{}, nil
+}
