@@ -16,6 +16,7 @@ import (
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/search"
+	"github.com/paretopress/paretopress/space"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -105,7 +106,7 @@ func spaceText(s *search.Space, job jobs.Run) string {
 	case jobs.SpaceQuant, jobs.SpaceJoint:
 		how = fmt.Sprintf(" (%s, bits %v, group %d)", job.QuantMethod, job.Bits, job.Group)
 		if job.Deployable != "" {
-			how = fmt.Sprintf(" (%s, %s)", job.QuantMethod, strings.Join(job.Types, " "))
+			how = fmt.Sprintf(" (%s, %s)", job.QuantMethod, strings.Join(space.Types(job), " "))
 		}
 	}
 	text := fmt.Sprintf("%d units x %d levels%s", len(s.Units), levels, how)

@@ -14,7 +14,8 @@ import (
 // and bisection finds the lowest rate at which the pick is fast enough (H. Everett, Generalized
 // Lagrange Multiplier Method for Solving Problems of Optimum Allocation of Resources, 1963). No
 // candidate that is at least as fast as the pick costs less. A better one can only lie between the
-// pick's time and the limit, which is less than the difference that one unit makes.
+// pick's time and the limit, which is less than the difference that one unit makes. Where that unit
+// is large, as the head of a small model is, each of its levels is tried with the best rest.
 type Pace struct {
 	Times [][]int64 // for each unit and level
 	// Limit is the most that an answer may take. If it is 0, the answer is the fastest candidate that
@@ -138,20 +139,65 @@ func (s *Space) bisectRate(g goal, costs [][]float64, times [][]int64, high func
 // cheapestWithin is [Space.cheapest] for a candidate that takes at most a time. If none does, it
 // returns the fastest. A limit of 0 is none.
 func (s *Space) cheapestWithin(g goal, costs [][]float64, times [][]int64, limit, states int64) Candidate {
-	fast := func(c Candidate) bool { return sumOf(times, c) <= limit }
-	c := s.cheapest(g, costs, states)
-	if limit == 0 || fast(c) {
+	c, slower := s.byRate(g, costs, times, limit, states)
+	if slower == nil || states <= stepStates || float64(sumOf(times, c)) > (1-unusedShare)*float64(limit) {
 		return c
 	}
-	_, c, rate := s.bisectRate(g, costs, times, fast)
+	large := 0
+	for u := range c {
+		if times[u][slower[u]]-times[u][c[u]] > times[large][slower[large]]-times[large][c[large]] {
+			large = u
+		}
+	}
+	for l := range s.Units[large].Levels {
+		if other := s.pinned(g, costs, times, limit, large, l, sumOf(costs, c)); other != nil {
+			c = other
+		}
+	}
+	return c
+}
+
+// unusedShare is the share of a limit of time that a pick may leave unused before better ones are
+// looked for.
+const unusedShare = 0.02
+
+// byRate returns the pick of Lagrange's method for a limit of time, or the fastest candidate if
+// none keeps to it. slower is the pick at the next lower rate; nil if the limit decides nothing.
+func (s *Space) byRate(g goal, costs [][]float64, times [][]int64, limit, states int64) (c, slower Candidate) {
+	fast := func(c Candidate) bool { return sumOf(times, c) <= limit }
+	if c = s.cheapest(g, costs, states); limit == 0 || fast(c) {
+		return c, nil
+	}
+	slower, c, rate := s.bisectRate(g, costs, times, fast)
 	if c == nil {
-		return s.fastest(g, times)
+		return s.fastest(g, times), nil
 	}
 	if states > stepStates {
 		if fine := s.cheapest(g, priced(costs, times, rate), states); fast(fine) && sumOf(costs, fine) < sumOf(costs, c) {
-			return fine
+			return fine, slower
 		}
 	}
+	return c, slower
+}
+
+// pinned returns the pick for a limit of time among the candidates that have level l of unit u. It
+// is nil unless it meets the goal and the limit, and costs less than a bound.
+func (s *Space) pinned(g goal, costs [][]float64, times [][]int64, limit int64, u, l int, bound float64) Candidate {
+	rest := *s
+	rest.Units, costs, times = slices.Clone(s.Units), slices.Clone(costs), slices.Clone(times)
+	rest.Units[u].Levels, costs[u], times[u] = s.Units[u].Levels[l:l+1], costs[u][l:l+1], times[u][l:l+1]
+	var least int64
+	for _, row := range times {
+		least += slices.Min(row)
+	}
+	if least > limit || sumOf(costs, rest.cheapest(g, costs, stepStates)) >= bound {
+		return nil
+	}
+	c, _ := rest.byRate(g, costs, times, limit, knapsackStates)
+	if !rest.meets(g, c) || sumOf(times, c) > limit || sumOf(costs, c) >= bound {
+		return nil
+	}
+	c[u] = l
 	return c
 }
 

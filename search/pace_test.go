@@ -154,3 +154,22 @@ func TestTwins(t *testing.T) {
 		t.Error("levels of one size pass in a space without twins")
 	}
 }
+
+// TestLargeUnitWithin: the rate at which a large unit becomes fast makes all others fast too, which
+// the limit does not ask for.
+func TestLargeUnitWithin(t *testing.T) {
+	s := &Space{Kind: Quant, Loose: true, Twins: true}
+	var costs [][]float64
+	var times [][]int64
+	for u := range 9 {
+		s.Units = append(s.Units, Unit{Name: fmt.Sprint("unit", u), Group: "all", Params: 800, Levels: []Choice{{Name: "good", Bytes: 400}, {Name: "fast", Bytes: 400}}})
+		costs, times = append(costs, []float64{0, 1 + float64(u)/100}), append(times, []int64{20, 10})
+	}
+	costs[4], times[4] = []float64{0, 500}, []int64{1100, 100}
+	for limit, want := range map[int64]Candidate{500: {0, 0, 0, 0, 1, 0, 0, 0, 0}, 230: {1, 1, 1, 0, 1, 0, 0, 0, 0}} {
+		c, err := s.CheapestWithin(Target{Kind: TargetSize, Value: 3600}, costs, Pace{Times: times, Limit: limit})
+		if err != nil || !c.Equal(want) {
+			t.Errorf("within %d ns: %v, %v", limit, []int(c), err)
+		}
+	}
+}

@@ -17,6 +17,12 @@ var fastTypes = []string{"q4_0", "q3_K"}
 // its size. Each twin adds to the time of pricing, and two measurements of a type differ by 5 %.
 const twinGain = 1.1
 
+// Types returns the types that the levels of a deployable job are taken from.
+func Types(job jobs.Run) []string {
+	types, _ := twinsOf(job)
+	return types
+}
+
 // twinsOf returns the types of a job for llama.cpp, and a function that reports whether a level is
 // faster on the job's device than another one of its size. Without the times of a real device the
 // function is nil. A user who names types gets no others.

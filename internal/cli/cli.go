@@ -38,27 +38,26 @@ type Options struct {
 // session is one call of the program: its options and the flags that every command has.
 type session struct {
 	Options
-	terminal     bool // stderr is a terminal that may be drawn on
-	json         bool
-	verbose      bool   // a run ends with all its tables
-	deviceIsHere bool   // this command has taken the job's device from this machine
-	noCheck      bool   // a run does not check the answers of its files
-	data         string // the data folder: server database, banks, runs
-	address      string
-	namespace    string
-	profile      string
-	cache        cacheMemory
-	before       func(*hub.Lacking) error // is asked before the weights of a model are downloaded; nil: nobody
-	ahead        *undownloaded            // of which a run was told before; nil: none
-	llama        string                   // folder of llama.cpp's libraries; empty: to be found
-	here         bool                     // --address none: the server of the data folder
-	recalled     bool                     // address, namespace and profile come from the job's folder
-	store        string                   // through which machines exchange what runs need; empty: none
-	remote       *remote.Config           // the same, opened
-	storeCache   string
-	first        string           // id of the job that a new server has work for first; empty: the jobs of other commands need it, too
-	looked       time.Time        // whether the store was emptied
-	metrics      *metrics.Metrics // of the workers; nil if nobody asked for them
+	terminal   bool // stderr is a terminal that may be drawn on
+	json       bool
+	verbose    bool   // a run ends with all its tables
+	noCheck    bool   // a run does not check the answers of its files
+	data       string // the data folder: server database, banks, runs
+	address    string
+	namespace  string
+	profile    string
+	cache      cacheMemory
+	before     func(*hub.Lacking) error // is asked before the weights of a model are downloaded; nil: nobody
+	ahead      *undownloaded            // of which a run was told before; nil: none
+	llama      string                   // folder of llama.cpp's libraries; empty: to be found
+	here       bool                     // --address none: the server of the data folder
+	recalled   bool                     // address, namespace and profile come from the job's folder
+	store      string                   // through which machines exchange what runs need; empty: none
+	remote     *remote.Config           // the same, opened
+	storeCache string
+	first      string           // id of the job that a new server has work for first; empty: the jobs of other commands need it, too
+	looked     time.Time        // whether the store was emptied
+	metrics    *metrics.Metrics // of the workers; nil if nobody asked for them
 
 	log     *slog.Logger // takes the messages of a command that stays; nil for others
 	daemon  *daemon      // the same command's state

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/klauspost/cpuid/v2"
 
+	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/internal/device"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -22,9 +24,10 @@ import (
 const deviceHere = "here"
 
 // settleDevice puts the times of a job's device into the job: of the file or the kind of CPU that
-// it names or, if it wants speed and names none, of this machine. The job's model must have been
-// fetched.
-func (s *session) settleDevice(ctx context.Context, job *jobs.Run, resume bool) error {
+// it names or, if it wants speed and names none, of this machine. A run in --out keeps the times
+// that it was begun with here, so the same command finds it after a new measurement. The job's
+// model must have been fetched.
+func (s *session) settleDevice(ctx context.Context, job *jobs.Run, rf runFlags) error {
 	if !job.OnDevice() || device.IsLine(job.Device) {
 		return nil
 	}
@@ -34,11 +37,13 @@ func (s *session) settleDevice(ctx context.Context, job *jobs.Run, resume bool) 
 		if t, err = namedDevice(job.Device); err != nil {
 			return usagef("--device: %w", err)
 		}
-	} else if t, err = s.thisDevice(ctx, job.Model, resume); err != nil {
+	} else if line := s.timesIn(ctx, rf.out); line != "" {
+		job.Device = line
+		return nil
+	} else if t, err = s.thisDevice(ctx, job.Model, rf.resume); err != nil {
 		return orInterrupted(ctx, fmt.Errorf("speed is measured by llama.cpp, or comes from another machine by --device FILE: %w", err))
 	}
-	s.deviceIsHere = job.Device == "" || job.Device == deviceHere
-	s.say("device  %s, by %s", t, t.Runtime)
+	s.say("device  %s, by %s", cmp.Or(t.String(), "without a name"), cmp.Or(t.Runtime, "the table in "+job.Device))
 	if t.Busy {
 		s.say("warning %s; paretopress bench --types --model MODEL times them again", busyNote)
 	}
@@ -47,10 +52,40 @@ func (s *session) settleDevice(ctx context.Context, job *jobs.Run, resume bool) 
 	return nil
 }
 
+// timesIn returns the device of the run in a folder if that is this machine as a new job would
+// measure it, and otherwise "".
+func (s *session) timesIn(ctx context.Context, folder string) string {
+	if folder == "" {
+		return ""
+	}
+	if begun, err := jobs.ReadRun(folder); err == nil && s.threadsFor(ctx, begun) == llamaThreads() {
+		return begun.Device
+	}
+	return ""
+}
+
+// threadsFor returns the number of threads of a job's device if llama.cpp finds that device here,
+// and otherwise 0.
+func (s *session) threadsFor(ctx context.Context, job jobs.Run) int {
+	t, err := job.DeviceTable()
+	if err != nil || t.Device == "" {
+		return 0
+	}
+	watch, err := llama.NewStopwatch(ctx, s.llamaOptions(), 1)
+	if err != nil {
+		return 0
+	}
+	defer watch.Close()
+	if threads, ok := t.ThreadsOn(watch.Table(usualModel).Device); ok && threads <= runtime.GOMAXPROCS(0) {
+		return threads
+	}
+	return 0
+}
+
 // sayGaps says what a table lacks of a job's types.
 func (s *session) sayGaps(job jobs.Run, t device.Table) {
 	if lacking := slices.DeleteFunc(slices.Clone(job.Types), func(kind string) bool { _, ok := t.Types[kind]; return ok }); len(lacking) > 0 {
-		s.say("warning the device has no times for %s, which count as %s; --types leaves them out", strings.Join(lacking, ", "), device.Dense)
+		s.say("warning the device has no times for %s, which count as %s; give them times, or --types without them", strings.Join(lacking, ", "), device.Dense)
 	}
 	caches := slices.Clone(job.CacheTypes)
 	if len(caches) == 0 {

@@ -6,12 +6,15 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/internal/device"
 	"github.com/paretopress/paretopress/internal/llama/llamatest"
 	"github.com/paretopress/paretopress/internal/modeltest"
 )
@@ -130,4 +133,27 @@ func TestMeasuredSpeed(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(out, "report.html"))
 	require.NoError(t, err)
 	require.Contains(t, string(page), fmt.Sprint(`"timing":{"tokens_per_s":`, measured["tokens_per_s"]))
+}
+
+// TestTimesOfThisMachine: a run for this machine is found by its command after the times have
+// changed, and its file is timed whichever command ends it.
+func TestTimesOfThisMachine(t *testing.T) {
+	oneThread(t)
+	env, out, libraries := dataEnv(t), filepath.Join(t.TempDir(), "run"), llamatest.Libraries(t)
+	watch, err := llama.NewStopwatch(t.Context(), llama.Options{Folder: libraries}, 1)
+	require.NoError(t, err)
+	here := watch.Table(usualModel)
+	watch.Close()
+	here.Types = map[string]device.Rate{"f16": {Decode: 9, Prefill: 1}, "q8_0": {Decode: 2, Prefill: 1}, "q4_0": {Decode: 1, Prefill: 1}}
+	job := []string{"run", modeltest.Folder(t), "--text", builtinText(t, 4000), "--max-windows", "8", "--seq-len", "64", "--types", "q8_0,q4_0", "--quant-method", "rtn", "--bpw", "6",
+		"--quick", "--speed", "1", "--out", out, "--llama", libraries}
+	r := call(t, env, append(job, "--device", here.Line())...)
+	require.Contains(t, r.out, " t/s measured on ", r.err)
+	r = call(t, env, job...)
+	require.Equal(t, exitOK, r.code, r.err)
+	require.NoDirExists(t, filepath.Join(env["PARETOPRESS_DATA"], "devices"))
+	here.Device = "a phone"
+	job[slices.Index(job, out)] += "-phone"
+	r = call(t, env, append(job, "--device", here.Line())...)
+	require.Regexp(t, `speed   \S+ t/s by the forecast`, r.out, r.err)
 }

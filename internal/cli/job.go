@@ -109,7 +109,7 @@ func (s *session) buildJob(ctx context.Context, flags *pflag.FlagSet, rf runFlag
 			return job, err
 		}
 	}
-	if err := s.settleDevice(ctx, &job, rf.resume); err != nil {
+	if err := s.settleDevice(ctx, &job, rf); err != nil {
 		return job, err
 	}
 	return job, s.preferCard(ctx, &job, slices.Contains(given, "numerics"))

@@ -164,7 +164,7 @@ func (s *session) sameJob(ctx context.Context, p *plan, given jobs.Run, keys []s
 		return err
 	}
 	if given.Device == deviceHere && p.job.OnDevice() { // with the times that it began with
-		given.Device, s.deviceIsHere = p.job.Device, true
+		given.Device = p.job.Device
 	} else if t, err := namedDevice(given.Device); err == nil {
 		given.Device = t.Line()
 	}

@@ -184,7 +184,8 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// Every step that a search for subnetworks works on gets one heading, however few statuses are seen.
+// Every step that a search for subnetworks works on gets one heading, however few statuses are
+// seen.
 func TestHeadingsOfShortSteps(t *testing.T) {
 	status := func(at int) payload.Status {
 		n := &payload.Subnets{At: at}

@@ -36,7 +36,9 @@ func (s *session) printEnd(p plan, f front.Front) {
 		if at := slices.IndexFunc(c.Lines, func(line [2]string) bool { return line[0] == check.LabelKL }); at >= 0 && m.HeldOut == nil {
 			says = append(says, "KL "+c.Lines[at][1])
 		}
-		if checked {
+		if m.HeldOut != nil && strings.HasPrefix(c.Verdict, "is ") { // a second word on how close it is
+			says = append(says, "on the text of the check it "+c.Verdict)
+		} else if checked {
 			says = append(says, "it "+c.Verdict)
 		}
 		s.printf("quality %s\n", cmp.Or(strings.Join(says, "; "), fmt.Sprintf("not measured yet: paretopress check %s%s", p.id, s.dataFlag())))

@@ -21,8 +21,13 @@ const speedSlack = 0.9
 // and it has llama.cpp, and puts their speeds into the folder, the report and the cards. Files that
 // cannot be timed have their forecast.
 func (s *session) timeFiles(ctx context.Context, p plan, f front.Front) {
-	unasked := !p.job.OnDevice() && (s.json || p.job.Model == jobs.Builtin)
-	if unasked || p.job.OnDevice() && !s.deviceIsHere || p.job.Deployable != jobs.DeployableGGUF {
+	threads := 0
+	if p.job.OnDevice() {
+		threads = s.threadsFor(ctx, p.job)
+	} else if !s.json && p.job.Model != jobs.Builtin && p.job.Deployable == jobs.DeployableGGUF {
+		threads = llamaThreads()
+	}
+	if threads == 0 {
 		return
 	}
 	timings := map[string]report.Timing{}
@@ -33,7 +38,7 @@ func (s *session) timeFiles(ctx context.Context, p plan, f front.Front) {
 		if err != nil || ck.FileBytes() > evaluator.MachineMemory()/2 {
 			continue
 		}
-		measured, t, err := s.timeFile(ctx, ck, llamaThreads())
+		measured, t, err := s.timeFile(ctx, ck, threads)
 		if err != nil {
 			continue
 		}
@@ -81,7 +86,7 @@ func (s *session) printSpeed(p plan, f front.Front, file front.File, m front.Com
 		s.printf("speed   %s\n", text)
 	}
 	if file.SpeedCost >= 1.01 {
-		s.printf("cost    without --speed this size would have about %.0f %% less KL\n", 100*(1-1/file.SpeedCost))
+		s.printf("cost    without --speed the best file that fits would have about %.0f %% less KL\n", 100*(1-1/file.SpeedCost))
 	}
 	if least := speedSlack * job.Speed; 1e9/float64(m.Decode) < least || measured && !timed.Busy && timed.Speed < least {
 		s.printf("warning that is less than --speed %v; ask for more, or time the types again: %s\n", job.Speed, "paretopress bench --types --model "+jobs.ShellWord(job.Model))

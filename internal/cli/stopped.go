@@ -66,7 +66,8 @@ func markFailed(folder string, cause error) error {
 	return err
 }
 
-// whyFailed returns why the job in a folder has failed, or "" if the folder does not say that it has.
+// whyFailed returns why the job in a folder has failed, or "" if the folder does not say that it
+// has.
 func whyFailed(folder string) string {
 	why, _ := os.ReadFile(filepath.Join(folder, stateFailed))
 	return string(why)

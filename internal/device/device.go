@@ -100,7 +100,8 @@ func (t Table) Attention(keys, values string, numbers float64) int64 {
 	return int64(math.Round(each * numbers / 2e3))
 }
 
-// Read reads a table in JSON from a file.
+// Read reads a table in JSON from a file. One that was written by hand may leave out its version,
+// and the times of prompts, which then are those of generated tokens.
 func Read(name string) (t Table, err error) {
 	data, err := os.ReadFile(name)
 	if err != nil {
@@ -114,13 +115,24 @@ func Read(name string) (t Table, err error) {
 	if err != nil && t.Version <= Version || t.Types == nil {
 		return t, fmt.Errorf("%s is not what paretopress bench --types --json prints: %v", name, cmp.Or(err, errors.New("it has no types_ps")))
 	}
-	if t.Version != Version {
+	if t.complete(); t.Version != Version {
 		return t, fmt.Errorf("%s has format version %d, this program reads %d", name, t.Version, Version)
 	}
 	if err := t.check(); err != nil {
 		return t, fmt.Errorf("%s: %w", name, err)
 	}
 	return t, nil
+}
+
+// complete sets what a table that was written by hand may leave out.
+func (t *Table) complete() {
+	t.Version = cmp.Or(t.Version, Version)
+	for kind, r := range t.Types {
+		t.Types[kind] = Rate{r.Decode, cmp.Or(r.Prefill, r.Decode)}
+	}
+	if t.CPU != nil {
+		t.CPU.complete()
+	}
 }
 
 // check returns an error for times that no device has.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -92,6 +93,33 @@ func TestOfKind(t *testing.T) {
 		many, _ := OfKind(kind, 1000, bits)
 		if a, b, c := one.Types["iq3_s"].Decode, two.Types["iq3_s"].Decode, many.Types["iq3_s"].Decode; a != 2*b || c != 12.5 {
 			t.Errorf("%s: %v, %v and %v ps", kind, a, b, c)
+		}
+	}
+}
+
+// TestByHand reads the table that the manual shows.
+func TestByHand(t *testing.T) {
+	page, err := os.ReadFile("../../docs/speed.md")
+	example := regexp.MustCompile("(?s)```json\n(.*?)```").FindSubmatch(page)
+	name := filepath.Join(t.TempDir(), "phone.json")
+	if err != nil || example == nil || os.WriteFile(name, example[1], 0o644) != nil {
+		t.Fatalf("no example: %v", err)
+	}
+	if table, err := Read(name); err != nil || table.Types["q4_0"] != (Rate{120, 120}) {
+		t.Errorf("%+v, %v", table, err)
+	}
+}
+
+func TestThreadsOn(t *testing.T) {
+	const cpu = "Intel(R) Core(TM) i7 @ 2.6GHz"
+	for _, c := range []struct {
+		device        string
+		threads, want int
+	}{{cpu, 1, 1}, {cpu, 6, 6}, {cpu, 0, 0}, {"Apple M2", 6, 0}, {"", 0, 0}} {
+		table := Any()
+		table.Device, table.Threads = c.device, c.threads
+		if n, ok := mustParse(table.Line()).ThreadsOn(cpu); ok != (c.want > 0) || ok && n != c.want {
+			t.Errorf("%+v: %d threads, %v", c, n, ok)
 		}
 	}
 }

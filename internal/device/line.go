@@ -32,6 +32,17 @@ func (t Table) Line() string {
 	return strings.Join(entries, ",")
 }
 
+// ThreadsOn reports whether a table from [ParseLine] was measured on a device of this name, and
+// with how many threads.
+func (t Table) ThreadsOn(device string) (threads int, ok bool) {
+	words := strings.Fields(t.Device)
+	if len(words) >= 2 {
+		threads, _ = strconv.Atoi(words[len(words)-2]) // otherwise the names differ
+	}
+	word := func(t Table) string { return notInName.ReplaceAllString(t.String(), "_") }
+	return threads, threads > 0 && word(t) == word(Table{Device: device, Threads: threads})
+}
+
 // notInName matches what the name of a device does not keep in a line, which is one word for a
 // shell.
 var notInName = regexp.MustCompile(`[^A-Za-z0-9.+-]+`)

@@ -197,8 +197,8 @@ type Run struct {
 	Bits []int `json:"bits,omitempty,flow" yaml:"bits,omitempty,flow"`
 	// Types are the types of a deployable quant space: ggml types, or dense, int8, smooth-int8, fp8
 	// and layouts such as 4b-g64, which +a8 gives inputs of 8 bits (int8+a8); for transformers also
-	// nf4 and fp4, with dense alone. If types have equal size, the first is used and, with a device,
-	// those that are faster there.
+	// nf4 and fp4, with dense alone. If types have equal size, the first is used and, with a
+	// device, those that are faster there.
 	Types []string `json:"types,omitempty,flow" yaml:"types,omitempty,flow"`
 	// Heal says which points to fine-tune at the end: best (the search's answers), size=VALUE (the
 	// best one of at most that size), front (all points with a score on held-out text) or, if it is
