@@ -344,7 +344,7 @@ func TestExportInNoisyNumerics(t *testing.T) {
 	m.Write(t, dir)
 	runtest.WriteFile(t, filepath.Join(dir, "tokenizer.json"), modeltest.ByteTokenizer())
 	w := NewWorkbench(Options{Threads: 1})
-	defer w.Close()
+	defer func() { _ = w.Close() }()
 	again := 0
 	for length := 8; length <= 64; length += 8 {
 		in := ExportInput{Model: dir, Format: FormatGGUF, Out: filepath.Join(t.TempDir(), "m.gguf"), SeqLen: length, MaxWindows: 1, Numerics: jobs.NumericsFast}

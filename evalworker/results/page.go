@@ -226,7 +226,7 @@ func trials(r *rundir.Run) ([]report.Trial, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }() // opened for reading only
 	list := []report.Trial{}
 	var spent int64
 	for d := json.NewDecoder(bufio.NewReader(f)); d.More(); {
