@@ -41,6 +41,14 @@ type Timing struct {
 	Busy   bool    `json:"busy,omitempty"` // other work disturbed the measurement
 }
 
+// Where names the device, as in "on Apple M2 with 4 threads", and says if it was busy.
+func (t Timing) Where() string {
+	if t.Busy {
+		return "on " + t.Device + " while the machine was busy"
+	}
+	return "on " + t.Device
+}
+
 // Check says how a file answers beside the original.
 type Check struct {
 	Passed  bool        `json:"passed"`

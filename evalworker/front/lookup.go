@@ -40,11 +40,14 @@ type File struct {
 
 // Names returns the paths below the run folder of the file and of what can belong to it there: its
 // card and an adapter. A folder holds its own.
-func (f File) Names() []string {
+func (f File) Names() []string { return f.NamesAt(f.Path) }
+
+// NamesAt is [File.Names] for a copy of the file at a path, which may have any ending.
+func (f File) NamesAt(path string) []string {
 	if !strings.HasSuffix(f.Path, ".gguf") {
-		return []string{f.Path}
+		return []string{path}
 	}
-	return append([]string{f.Path}, writer.Beside(f.Path)...)
+	return append([]string{path}, writer.Beside(path)...)
 }
 
 // Best returns the one answer of a run: what is in its file, the last one if there are several. A

@@ -17,7 +17,6 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/front"
-	"github.com/paretopress/paretopress/evalworker/writer"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobdir"
@@ -219,8 +218,9 @@ func (s *session) exportBrought(in evalworker.ExportInput) error {
 		Run   string    `json:"run"`
 		Ended time.Time `json:"ended,omitzero"`
 	}{evalworker.ExportResult{Path: out, Format: evalworker.FormatGGUF, Notes: s.brought.notes}, s.brought.run, s.brought.ended}
-	to := append([]string{out}, writer.Beside(out)...)
-	for i, from := range (front.File{Path: s.brought.file}).Names() {
+	file := front.File{Path: s.brought.file}
+	to := file.NamesAt(out)
+	for i, from := range file.Names() {
 		n, err := copyWhole(from, to[i])
 		if i == 0 {
 			res.Bytes = n

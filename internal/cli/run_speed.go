@@ -2,15 +2,12 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/results"
-	"github.com/paretopress/paretopress/evalworker/writer"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/report"
 )
 
 // speedSlack is the share of --speed below which a file counts as too slow. Measurements of one
@@ -30,35 +27,19 @@ func (s *session) timeFiles(ctx context.Context, p plan, f front.Front) {
 	if threads == 0 {
 		return
 	}
-	timings := map[string]report.Timing{}
-	var failed error
 	for _, file := range f.Files {
-		path := filepath.Join(p.folder, file.Path)
-		ck, err := s.openAny(ctx, path)
+		ck, err := s.openAny(ctx, filepath.Join(p.folder, file.Path))
 		if err != nil || ck.FileBytes() > evaluator.MachineMemory()/2 {
 			continue
 		}
-		measured, t, err := s.timeFile(ctx, ck, threads)
+		_, t, err := s.timeFile(ctx, ck, threads)
 		if err != nil {
 			continue
 		}
-		timings[file.ID] = t
-		failed = errors.Join(failed, writer.NoteSpeed(path, measured.Speed()+" tokens a second in llama.cpp "+whereTimed(t)+"."))
+		if err := results.AddTiming(p.folder, file, t); err != nil {
+			s.say("warning the measured speed is not kept: %s", oneLine(err))
+		}
 	}
-	if len(timings) > 0 {
-		failed = errors.Join(failed, results.AddTimings(p.folder, timings))
-	}
-	if failed != nil {
-		s.say("warning the measured speed is not kept: %s", oneLine(failed))
-	}
-}
-
-// whereTimed names the device of a measurement, as in "on Apple M2 with 4 threads".
-func whereTimed(t report.Timing) string {
-	if t.Busy {
-		return "on " + t.Device + " while the machine was busy"
-	}
-	return "on " + t.Device
 }
 
 // printSpeed prints how fast a file of a run generates tokens, as far as that is known.
@@ -67,7 +48,7 @@ func (s *session) printSpeed(p plan, f front.Front, file front.File, m front.Com
 	timed, measured := timings[file.ID]
 	job, text := p.job, ""
 	if measured {
-		text = rate(int64(1e9/timed.Speed)) + " measured " + whereTimed(timed)
+		text = rate(int64(1e9/timed.Speed)) + " measured " + timed.Where()
 	}
 	if job.OnDevice() {
 		if measured {

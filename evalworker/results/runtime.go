@@ -6,8 +6,11 @@ import (
 	"maps"
 	"path/filepath"
 
+	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/evalworker/writer"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/report"
 )
 
@@ -28,10 +31,12 @@ func ReadTimings(folder string) (map[string]report.Timing, error) {
 	return readByModel[report.Timing](folder, jobdir.Timings)
 }
 
-// AddTimings stores how fast files of a run have run, by the ids of their models, and writes its
-// report again.
-func AddTimings(folder string, more map[string]report.Timing) error {
-	return addByModel(folder, jobdir.Timings, more)
+// AddTiming stores how fast a GGUF file of a run has run, puts that on the file's card, and writes
+// the run's report again.
+func AddTiming(folder string, file front.File, t report.Timing) error {
+	speed := objective.Times{Decode: int64(1e9 / t.Speed)}.Speed()
+	return errors.Join(addByModel(folder, jobdir.Timings, map[string]report.Timing{file.ID: t}),
+		writer.NoteSpeed(filepath.Join(folder, file.Path), speed+" tokens a second in llama.cpp "+t.Where()+"."))
 }
 
 // readByModel reads a file of a run with what a runtime has shown of its models. It may be missing.
