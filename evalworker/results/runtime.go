@@ -20,7 +20,8 @@ func ReadChecks(folder string) (map[string]report.Check, error) {
 	return readByModel[report.Check](folder, jobdir.Checks)
 }
 
-// AddChecks stores how files of a run answer, by the ids of their models, and writes its report again.
+// AddChecks stores how files of a run answer, by the ids of their models, and writes its report
+// again.
 func AddChecks(folder string, more map[string]report.Check) error {
 	return addByModel(folder, jobdir.Checks, more)
 }

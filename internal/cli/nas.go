@@ -62,7 +62,7 @@ func subnetsFlags(f *pflag.FlagSet, j *jobs.Subnets) {
 	f.StringVar(&j.Text, "text", j.Text, "text to train, search and test on, as run --text (default: a text that the model writes itself; the builtin model has one)")
 	f.IntSliceVar(&j.Widths, "widths", j.Widths, "as run --widths")
 	f.IntSliceVar(&j.Groups, "groups", j.Groups, "as run --groups")
-	f.StringSliceVar(&j.Objectives, "objectives", j.Objectives, "as run --objectives, for the search over the trained subnetworks")
+	f.StringSliceVar(&j.Objectives, "objectives", j.Objectives, "as run --objectives, for the search over the trained subnetworks; bytes are added where a later step needs the best of --size")
 	f.StringVar(&j.SpeedCommand, "speed-command", j.SpeedCommand, "as run --speed-command")
 	f.Float64Var(&j.Smallest, "smallest", j.Smallest, "as finetune --smallest (default 0.5)")
 	fractions(f, "smallest")

@@ -12,13 +12,19 @@ import (
 	"github.com/paretopress/paretopress/internal/modeltest"
 )
 
-// TestNAS makes all steps on a tiny model, with a small budget, and gives the command again.
+// TestNAS makes all steps on a tiny model, with a small budget, and gives the command again. By its
+// speed command no subnetwork is faster than another, as it can seem on a busy machine.
 func TestNAS(t *testing.T) {
 	t.Parallel()
+	if _, err := os.Stat("/bin/sh"); err != nil {
+		t.Skip("a shell is needed: ", err)
+	}
+	speed := filepath.Join(t.TempDir(), "speed")
+	require.NoError(t, os.WriteFile(speed, []byte("echo 1000 100\n"), 0o644))
 	env := dataEnv(t)
 	tiny := modeltest.FolderOf(t, modeltest.Model{Layers: 3, Hidden: 64, Heads: 4, KVHeads: 2, HeadDim: 16, FFN: 128})
 	text, out := builtinText(t, 4000), filepath.Join(t.TempDir(), "subnets")
-	args := []string{"nas", "--model", tiny, "--out", out, "--text", text, "--seq-len", "64", "--max-windows", "16", "--steps", "1", "--budget", "2000", "--widths", "64", "--groups", "1", "--objectives", "decode,kl"}
+	args := []string{"nas", "--model", tiny, "--out", out, "--text", text, "--seq-len", "64", "--max-windows", "16", "--steps", "1", "--budget", "2000", "--widths", "64", "--groups", "1", "--objectives", "decode,kl", "--speed-command", "/bin/sh " + speed}
 	o := object(t, env, args...)
 	hasKeys(t, o, "run", "tokens", "seconds")
 	if o["folder"] != out || o["front"] != filepath.Join(out, "quantized", "front.json") || o["subnetworks"] != filepath.Join(out, "search", "front.json") {

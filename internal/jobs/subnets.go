@@ -3,9 +3,11 @@ package jobs
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
 )
 
@@ -92,6 +94,11 @@ func (j Subnets) Plan(folder string) []SubnetsStep {
 		r.Widths, r.Groups = j.Widths, j.Groups
 	}
 	found.Teacher, found.Objectives, found.SpeedCommand = in(jobdir.StepSorted), j.Objectives, j.SpeedCommand
+	// The steps that follow take the best point of a size. Without bytes among the objectives the
+	// front may have none, since noise can make a small subnetwork seem no faster than a large one.
+	if len(j.Objectives) > 1 && !slices.Contains(j.Objectives, objective.Bytes.Name) && (!j.NoHeal || !j.NoQuantize) {
+		found.Objectives = append([]string{objective.Bytes.Name}, j.Objectives...)
+	}
 	if !j.NoHeal {
 		found.Heal, found.HealMethod, found.HealSteps = search.TargetSize+"="+j.Size, j.Method, j.Steps
 	}
