@@ -119,10 +119,8 @@ func (s *session) withJob(ctx context.Context, run string, f func(context.Contex
 	}
 	defer b.close(s)
 	if unknown != nil {
-		id = s.lastOfSchedule(ctx, b, id)
-	}
-	if unknown != nil && !s.external() { // otherwise it may be another machine's
-		if _, status, err := b.execution(ctx, id); err == nil && status == enumspb.WORKFLOW_EXECUTION_STATUS_UNSPECIFIED {
+		var missing bool
+		if id, missing = s.lastOfSchedule(ctx, b, id); missing && !s.external() { // otherwise it may be another machine's
 			return unknown
 		}
 	}
@@ -166,7 +164,7 @@ func (s *session) jobResume(ctx context.Context, run string) error {
 	if err == nil {
 		defer b.close(s)
 		if unknown != nil {
-			id = s.lastOfSchedule(ctx, b, id)
+			id, _ = s.lastOfSchedule(ctx, b, id)
 		}
 		if folder == "" || stopReason(folder) == stateDetached {
 			if done, err := s.resumeStored(ctx, b, id); done || err != nil {

@@ -12,17 +12,18 @@ import (
 // The id of a Temporal Schedule stands for one of its runs, unless a job has that id too: for the
 // last one where a job is watched or changed, and for the last finished one where results are read.
 
-// lastOfSchedule returns the id of a job: the given one or, for a schedule, that of its last run.
-func (s *session) lastOfSchedule(ctx context.Context, b *backend, id string) string {
+// lastOfSchedule returns the id of a job: the given one or, for a schedule, the id of its last run.
+// missing is set if the server says that it knows neither.
+func (s *session) lastOfSchedule(ctx context.Context, b *backend, id string) (job string, missing bool) {
 	if _, status, err := b.execution(ctx, id); err != nil || status != enumspb.WORKFLOW_EXECUTION_STATUS_UNSPECIFIED {
-		return id
+		return id, false
 	}
 	ids, _ := workflows.OfSchedule(ctx, b.client, b.namespace, id) // without any, the id is unknown
 	if len(ids) == 0 {
-		return id
+		return id, true
 	}
 	s.say("the last run of schedule %s is %s", id, ids[0])
-	return ids[0]
+	return ids[0], false
 }
 
 // finishedOfSchedule returns the last finished run of a schedule, and warns if a later one has

@@ -51,17 +51,19 @@ func (p *part) begin() { p.size, p.hashes = 0, hashesFor(p.b.etag, p.b.size) }
 // hashesFor returns the hashes of which one gives the tag of a file of some size; none if the tag
 // is no hash.
 func hashesFor(tag string, size int64) []hash.Hash {
-	git := func(h hash.Hash) hash.Hash { // git hashes a header and the content
-		_, _ = fmt.Fprintf(h, "blob %d\x00", size)
-		return h
-	}
 	switch known := hexadecimal.MatchString(tag); {
 	case known && len(tag) == 2*sha256.Size: // a large file, or a small one of a repository with long hashes
-		return []hash.Hash{sha256.New(), git(sha256.New())}
+		return []hash.Hash{sha256.New(), gitHash(sha256.New(), size)}
 	case known && len(tag) == 2*sha1.Size:
-		return []hash.Hash{git(sha1.New())}
+		return []hash.Hash{gitHash(sha1.New(), size)}
 	}
 	return nil
+}
+
+// gitHash returns h after the header that git hashes before the content of a file of some size.
+func gitHash(h hash.Hash, size int64) hash.Hash {
+	_, _ = fmt.Fprintf(h, "blob %d\x00", size)
+	return h
 }
 
 // hashWriter returns a writer that hashes bytes.

@@ -5,7 +5,6 @@ import (
 	"crypto/sha1"
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"hash"
 	"io"
 	"os"
@@ -60,9 +59,7 @@ func (f *localFile) unchanged(ctx context.Context) (bool, error) {
 		}
 		return f.SHA256 == f.remote, nil
 	}
-	h := sha1.New()
-	h.Write(fmt.Appendf(nil, "blob %d\x00", f.size))
-	id, err := f.sum(ctx, h)
+	id, err := f.sum(ctx, gitHash(sha1.New(), f.size))
 	return id == f.remote, err
 }
 
