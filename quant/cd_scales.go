@@ -5,6 +5,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/float16"
 	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/internal/obs"
 	"github.com/paretopress/paretopress/internal/packed"
 )
 
@@ -109,11 +110,11 @@ type storedScales struct {
 	scales, mins  [16]int8
 }
 
-// newBlockDescent returns the descent for blocks of a ggml type. quick selects the coarser search
-// for scales.
-func newBlockDescent(t packed.GGMLType, rows, cols int, quick bool) *descent {
+// newBlockDescent returns the descent for blocks of a ggml type, with the search for scales that a
+// factor asks for.
+func newBlockDescent(t packed.GGMLType, rows, cols int, by *obs.Factor) *descent {
 	f := *forms[t]
-	f.quick = quick
+	f.quick, f.brief = by.Edition() > obs.FirstEdition, by.Brief
 	s := &blockScales{form: &f, blocks: cols / t.Block(), parts: t.Block() / f.sub}
 	s.all = make([]storedScales, rows*s.blocks)
 	return &descent{scales: s, near: f.near, affine: f.affine, super: f.super(), part: f.sub, block: t.Block()}

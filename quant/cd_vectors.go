@@ -19,7 +19,7 @@ type vectorDescent struct {
 // descendVectors rounds a matrix to blocks of a ggml type that has a codebook, in the given number
 // of passes after GPTQ.
 func descendVectors(t packed.GGMLType, w []float32, rows, cols int, f *obs.Factor, passes int) (packed.Matrix, error) {
-	q := newVectors(t, rows, cols, conditional(f.InverseDiag()))
+	q := newVectors(t, rows, cols, conditional(f.InverseDiag()), f.Brief)
 	stored := q.gptq(f, w)
 	if q.err != nil {
 		return nil, q.err

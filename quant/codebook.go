@@ -30,8 +30,8 @@ type codebookQuantizer struct {
 }
 
 // newVectors returns the quantizer for a rows x cols matrix and the given importances of columns.
-func newVectors(t packed.GGMLType, rows, cols int, importance []float64) *codebookQuantizer {
-	return &codebookQuantizer{typ: t, scales: &codebookScales{codebookIndex: codebookPoints(t)}, rows: rows, cols: cols,
+func newVectors(t packed.GGMLType, rows, cols int, importance []float64, brief bool) *codebookQuantizer {
+	return &codebookQuantizer{typ: t, scales: &codebookScales{codebookIndex: codebookPoints(t), brief: brief && t.Codebook().Offset == 0}, rows: rows, cols: cols,
 		importance: importance, data: make([]byte, t.Bytes(rows, cols))}
 }
 
@@ -72,7 +72,9 @@ func (q *codebookQuantizer) rechoose(b *packed.CodebookBlock, s int, x []float64
 		return
 	}
 	v := p.part(q.importance[first:], s)
-	p.rechoose(b, s, x, v)
+	if !p.brief {
+		p.rechoose(b, s, x, v)
+	}
 	if p.book.OffsetSpan == len(x) {
 		_, subtract := p.roundSpan(x, v, p.scaleOf(b.Scale, int(b.Scales[s])))
 		for i := range len(x) / octet {

@@ -55,10 +55,15 @@ func (p *codebookIndex) roundSpan(x, v []float64, scale float64) (best rounding,
 // weight is clipped, and then refits times with the scale that fits the best codes so far.
 const tries, refits = 6, 2
 
+// briefTries is the number of all roundings of a sub-block in a brief search. It takes under a
+// third of the time, for errors that are 1 % larger.
+const briefTries = 3
+
 // codebookScales finds the scales of blocks.
 type codebookScales struct {
 	*codebookIndex
 	tried [16]scaleTrials // by sub-block
+	brief bool            // see [obs.Factor.Brief]
 }
 
 // scaleTrials holds the roundings of a sub-block with several scales. Since the codes of one are
@@ -84,6 +89,14 @@ func (p *codebookScales) try(t *scaleTrials, x, v []float64) {
 			gain, t.scale = float64(a*r.vxk), a
 		}
 	}
+	if p.brief {
+		scale = p.briefScale(x, v, max(-low, high))
+		for range briefTries {
+			add(scale)
+			scale *= 0.87
+		}
+		return
+	}
 	for range tries {
 		add(scale)
 		scale *= 0.82
@@ -94,6 +107,20 @@ func (p *codebookScales) try(t *scaleTrials, x, v []float64) {
 	for range refits {
 		add(t.scale)
 	}
+}
+
+// briefScale returns the first scale of a brief search: between the one that covers the largest
+// weight and the one that is best for normal weights of this mean square.
+func (p *codebookScales) briefScale(x, v []float64, largest float64) float64 {
+	var squares, sum float64
+	for i, w := range x {
+		squares, sum = squares+float64(float64(v[i]*w)*w), sum+v[i]
+	}
+	normal := 2.3 * math.Sqrt(squares/sum)
+	if p.book.Dim == 4 { // more values for each coordinate
+		normal *= 1.2
+	}
+	return max(math.Sqrt(largest*normal), 0.85*largest) / p.values[len(p.values)-1]
 }
 
 // smallest returns the smallest size of weights.
@@ -155,7 +182,7 @@ func (p *codebookScales) choose(b *packed.CodebookBlock, x, v []float64) (ok boo
 		return false
 	}
 	for range refits {
-		if b.Scale == 0 || !consider(p.fit(b, x, v)) {
+		if b.Scale == 0 || p.brief || !consider(p.fit(b, x, v)) {
 			break
 		}
 	}

@@ -15,6 +15,7 @@ type form struct {
 	code0    int      // the code of k = 0, for integers: a code is k + code0
 	affine   bool     // has an offset; in super-blocks it is not positive
 	quick    bool     // a coarser search, where coordinate descent goes on from its result
+	brief    bool     // the search of ggml_brief.go
 
 	// For sub-blocks: the range of the integer scale and the largest integer offset.
 	scaleLow, scaleTop, minTop int

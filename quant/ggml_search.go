@@ -57,7 +57,11 @@ func (f *form) linear(x, v []float64) float64 {
 	for i := range 8 {
 		both(last + float64(float64(i-3)*0.25))
 	}
-	for i := range 22 {
+	clips := 22
+	if f.brief && f.top >= 7 { // with so many codes, the best scale hardly ever clips more
+		clips = 4
+	}
+	for i := range clips {
 		both(last + 1 + float64(float64(i+1)*0.05)*last)
 	}
 	tries.flush()
@@ -104,7 +108,7 @@ func (f *form) affineRange(x, v []float64) (scale, offset float64) {
 	tries := f.fitBatch(x, v, func(s *fit) { consider(s) })
 	tries.add((f.top-1)/size, low) // exact for weights on a grid of half as many steps
 	cut, cuts := size/(2*f.top+4), cuts
-	if f.quick {
+	if f.quick || f.brief {
 		cut, cuts = 1.5*cut, quickCuts
 	}
 	for i := range cuts {
@@ -159,6 +163,8 @@ func (f *form) choose(b *ggmlBlock, x, v []float64) (ok bool) {
 			f.chooseFloat(b, s, f.part(x, s), f.part(v, s))
 		}
 		return true
+	case f.super() && f.brief:
+		return f.chooseBriefly(b, x, v)
 	case f.super():
 		return f.chooseSuper(b, x, v)
 	case f.affine:

@@ -202,7 +202,7 @@ func TestGGMLWithDiagonalHessian(t *testing.T) {
 	f, w := obstest.Factor(t, g, cols), heavy(r, rows*cols)
 	eachType(t, func(t *testing.T, typ packed.GGMLType) {
 		fed, _ := build(t, "gptq-"+typ.String(), w, rows, cols, f)
-		unfed, err := roundBlocks(typ, w, rows, cols, conditional(f.InverseDiag()), nil)
+		unfed, err := roundBlocks(typ, w, rows, cols, conditional(f.InverseDiag()), nil, false)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -53,7 +53,7 @@ func TestPeerBlocks(t *testing.T) {
 			if m.Cols%typ.Block() != 0 || !slices.Contains(types, typ.String()) {
 				continue
 			}
-			data, err := roundBlocks(typ, w, m.Rows, m.Cols, importance, nil)
+			data, err := roundBlocks(typ, w, m.Rows, m.Cols, importance, nil, false)
 			if err != nil {
 				t.Fatal(err)
 			}

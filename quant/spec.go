@@ -196,7 +196,7 @@ func (s Spec) Build(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix, 
 	switch {
 	case s.method == ActOrder, s.method == CD:
 		passes := cdPasses(f.Edition())
-		if s.method == ActOrder { // how the descent begins
+		if s.method == ActOrder || f.SweepOnly { // how the descent begins
 			passes = 0
 		}
 		p, err := s.descend(w, rows, cols, f, passes)
@@ -231,11 +231,11 @@ func (s Spec) blocks(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix,
 	var err error
 	switch s.method {
 	case GPTQ:
-		data, err = roundBlocks(s.ggml, w, rows, cols, conditional(f.InverseDiag()), f)
+		data, err = roundBlocks(s.ggml, w, rows, cols, conditional(f.InverseDiag()), f, f.Brief)
 	case Imatrix:
-		data, err = roundBlocks(s.ggml, w, rows, cols, meanSquares(f), nil)
+		data, err = roundBlocks(s.ggml, w, rows, cols, meanSquares(f), nil, f.Brief)
 	default:
-		data, err = roundBlocks(s.ggml, w, rows, cols, equal(cols), nil)
+		data, err = roundBlocks(s.ggml, w, rows, cols, equal(cols), nil, false)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("quant: %v: %w", s, err)
@@ -245,9 +245,9 @@ func (s Spec) blocks(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix,
 
 // roundBlocks rounds a matrix to blocks of a ggml type, with the given importances of columns and,
 // if f is not nil, with error feedback.
-func roundBlocks(t packed.GGMLType, w []float32, rows, cols int, importance []float64, f *obs.Factor) ([]byte, error) {
+func roundBlocks(t packed.GGMLType, w []float32, rows, cols int, importance []float64, f *obs.Factor, brief bool) ([]byte, error) {
 	if t.Codebook() != nil {
-		q := newVectors(t, rows, cols, importance)
+		q := newVectors(t, rows, cols, importance, brief)
 		if f != nil {
 			q.gptq(f, w)
 			q.pack()
@@ -257,7 +257,9 @@ func roundBlocks(t packed.GGMLType, w []float32, rows, cols int, importance []fl
 		return q.data, q.err
 	}
 	data := make([]byte, t.Bytes(rows, cols))
-	q := &blockQuantizer{form: forms[t], rows: rows, cols: cols, size: t.Block(), importance: importance, data: data}
+	form := *forms[t]
+	form.brief = brief
+	q := &blockQuantizer{form: &form, rows: rows, cols: cols, size: t.Block(), importance: importance, data: data}
 	if f != nil {
 		q.gptq(f, w)
 	} else {
@@ -272,7 +274,7 @@ func (s Spec) descend(w []float32, rows, cols int, f *obs.Factor, passes int) (p
 	case s.ggml == 0:
 		return newGroupDescent(s.layout, rows, cols).build(w, rows, cols, f, passes)
 	case s.ggml.Codebook() == nil:
-		return newBlockDescent(s.ggml, rows, cols, f.Edition() > obs.FirstEdition).build(w, rows, cols, f, passes)
+		return newBlockDescent(s.ggml, rows, cols, f).build(w, rows, cols, f, passes)
 	}
 	return descendVectors(s.ggml, w, rows, cols, f, passes)
 }

@@ -28,6 +28,9 @@ type Factor struct {
 	// on which levels are built. nil: no other module reads the input. It is set before any level
 	// is built.
 	Readers []Weights
+	// Brief asks operators of ggml's types for a shorter search of scales, and SweepOnly has
+	// coordinate descent end after its first sweep. They are set before any level is built.
+	Brief, SweepOnly bool
 
 	edition Edition
 	cols    int
