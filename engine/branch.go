@@ -16,8 +16,13 @@ type branch struct {
 	norm    norm
 	modules []*linear // in forward order; the last one computes the output
 	after   *norm     // of the output, before it is added; nil: none
+	beside  *norm     // see model.Branch.Beside; nil: the branch runs alone
+	scale   []float32 // the one factor of the residual stream after the branch; nil: none
 	mixer   mixer
 }
+
+// waits reports whether the branch is the first of two side by side.
+func (br *branch) waits() bool { return br.beside != nil && br.after == nil }
 
 // mixer computes what a kind of branch does between its norm and the residual stream. Each kind has
 // a file with its forward pass, the inputs of its modules and its backward pass; weights and choices
@@ -63,8 +68,11 @@ type pass struct {
 	ws      []*panels   // decoded choices; nil for one without weights
 	tap     *tap        // records the inputs of modules; may be nil
 	keep    activations // for the backward pass; may be nil
-	outputs *activation // the output before the norm after it, for the backward pass; may be nil
+	outputs *outputs    // for the backward pass; may be nil
 }
+
+// outputs are the inputs of the norms that the output of a branch passes.
+type outputs struct{ beside, after activation }
 
 // each runs f for every row block of the batch on all threads.
 func (p *pass) each(ctx context.Context, f func(rowBlock, *scratch)) error {
@@ -93,19 +101,36 @@ func (p *pass) add(r rowBlock, s *scratch, x rows) {
 // addOutput adds out, the output of the mixer for a row block, to the residual stream.
 func (p *pass) addOutput(r rowBlock, out []float32) {
 	hidden := p.m.config.Hidden
-	if p.after != nil {
-		for i := range r.n {
-			row := out[i*hidden:][:hidden]
+	for i := range r.n {
+		row := out[i*hidden:][:hidden]
+		if p.beside != nil {
 			if p.outputs != nil {
-				copy(p.outputs.row(r.row+i), row)
+				copy(p.outputs.beside.row(r.row+i), row)
+			}
+			p.beside.apply(row, row)
+			if waiting := p.m.carries.waiting.in(p.m.carried(p.b, r.row+i, 1)); p.waits() {
+				copy(waiting, row)
+			} else {
+				kernel.Add(row, waiting)
+			}
+		}
+		if p.after != nil {
+			if p.outputs != nil {
+				copy(p.outputs.after.row(r.row+i), row)
 			}
 			p.after.apply(row, row)
 		}
 	}
+	if p.waits() {
+		return
+	}
 	if scale := p.m.config.ResidualScale; scale != 0 {
 		kernel.Scale(out[:r.n*hidden], float32(scale))
 	}
-	kernel.Add(p.b.x[r.row*hidden:][:r.n*hidden], out[:r.n*hidden])
+	x := p.b.x[r.row*hidden:][:r.n*hidden]
+	if kernel.Add(x, out[:r.n*hidden]); p.scale != nil {
+		kernel.Scale(x, p.scale[0])
+	}
 }
 
 // advance applies a branch of a plan to the batch's residual stream.

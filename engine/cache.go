@@ -24,10 +24,11 @@ func (m *Model) CachePeaks(ctx context.Context, windows [][]int32, v model.Varia
 	}
 	all := make([]model.CachePeaks, m.config.Layers)
 	for i, br := range m.branches {
-		if _, ok := br.mixer.(*attention); !ok || p.steps[i].dropped {
+		a, ok := br.mixer.(*attention)
+		if !ok || p.steps[i].dropped {
 			continue
 		}
-		n := p.steps[i].width.KVHeads * m.config.HeadDim
+		n := p.steps[i].width.KVHeads * a.dim
 		keys, values := &peaks{most: make([]float32, n)}, &peaks{most: make([]float32, n)}
 		all[br.block] = model.CachePeaks{Keys: keys.most, Values: values.most}
 		p.steps[i].cache = cache{keys, values}
@@ -36,7 +37,7 @@ func (m *Model) CachePeaks(ctx context.Context, windows [][]int32, v model.Varia
 	for _, w := range windows {
 		tokens += len(w)
 	}
-	hidden := make([]float32, tokens*m.config.Hidden)
+	hidden := make([]float32, m.stateSize(tokens))
 	defer func() { m.work.x = nil }()
 	for block := range all {
 		if err := m.calibrateBlock(ctx, windows, block, p, hidden, true, nil); err != nil {

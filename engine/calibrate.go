@@ -22,9 +22,20 @@ type Gram struct {
 	// [Cols]. The engine has no Sum for the last stack of a block, since the channels of different
 	// experts are unrelated; for the other stacks, Sum counts each position once.
 	ByExpert [][]float32
+	// Own has the whole Gram matrix of each matrix of a stack, like Sum, if [HasOwnGrams] says so;
+	// otherwise it is nil.
+	Own [][]float32
 	// Peak is the largest sum of the magnitudes of 32 neighbouring features, from a multiple of 32
 	// on, at any position. Runtimes round inputs in such blocks. 0: it is not known.
 	Peak float32
+}
+
+// HasOwnGrams reports whether calibration on so many tokens gives each expert a Gram matrix of its
+// own for an input of so many features. It does so where the average expert sees two tokens for
+// each feature, and where these matrices take no more than 512 MB in a block.
+func HasOwnGrams(e model.Experts, cols, tokens int) bool {
+	all := int64(e.Count) * int64(cols)
+	return all > 0 && int64(tokens)*int64(e.Used) >= 2*all && 4*all*int64(cols) <= 512<<20
 }
 
 // Squares returns the sum of the squares of each input feature.
@@ -70,7 +81,7 @@ func (m *Model) Calibrate(ctx context.Context, windows [][]int32, from, to int, 
 	}
 	m.Trim()
 	defer m.Trim()
-	hidden := make([]float32, tokens*m.config.Hidden)
+	hidden := make([]float32, m.stateSize(tokens))
 	for l := range to {
 		var grams []Gram
 		if l >= from {
@@ -90,7 +101,9 @@ func (m *Model) Calibrate(ctx context.Context, windows [][]int32, from, to int, 
 		m.Trim() // no later block needs these weights, and visit may need their memory
 		if l >= from {
 			for _, g := range grams {
-				mirror(g)
+				for _, sum := range append(slices.Clone(g.Own), g.Sum) {
+					mirror(sum, g.Cols)
+				}
 			}
 			if err := visit(l, grams); err != nil {
 				return err
@@ -133,7 +146,7 @@ func (m *Model) calibrateBlock(ctx context.Context, windows [][]int32, block int
 	}
 	for _, s := range m.spans(windows) {
 		b := m.layout(windows, s)
-		b.x, hidden = hidden[:b.rows*m.config.Hidden], hidden[b.rows*m.config.Hidden:]
+		b.x, hidden = hidden[:m.stateSize(b.rows)], hidden[m.stateSize(b.rows):]
 		if !advance {
 			b.x = slices.Clone(b.x)
 		}
@@ -169,7 +182,7 @@ func (m *Model) calibrateBlock(ctx context.Context, windows [][]int32, block int
 func (m *Model) calibrateHead(ctx context.Context, windows [][]int32, hidden []float32, grams []Gram) error {
 	for _, s := range m.spans(windows) {
 		b := m.layout(windows, s)
-		b.x, hidden = hidden[:b.rows*m.config.Hidden], hidden[b.rows*m.config.Hidden:]
+		b.x, hidden = hidden[:m.stateSize(b.rows)], hidden[m.stateSize(b.rows):]
 		t := m.tap(b, grams)
 		if err := m.each(ctx, b, func(r rowBlock, s *scratch) { m.normed(b, &m.norm, r, s, t) }); err != nil {
 			return err
@@ -204,6 +217,9 @@ func (m *Model) grams(block, tokens int) []Gram {
 				g.Experts = make([]int, m.config.Experts.Count)
 				for range g.Experts {
 					g.ByExpert = append(g.ByExpert, make([]float32, g.Cols))
+					if HasOwnGrams(m.config.Experts, g.Cols, tokens) {
+						g.Own = append(g.Own, make([]float32, g.Cols*g.Cols))
+					}
 				}
 			}
 			for _, i := range of {

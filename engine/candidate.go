@@ -42,11 +42,11 @@ func (m *Model) plan(c model.Variant) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	units := 0
+	taken := make(map[string]bool, len(c)) // several branches may read one unit
 	take := func(unit string) (model.Replacement, bool) {
 		l, ok := c[unit]
 		if ok {
-			units++
+			taken[unit] = true
 		}
 		return l, ok
 	}
@@ -103,10 +103,10 @@ func (m *Model) plan(c model.Variant) (plan, error) {
 		s.path = path
 		p.steps = append(p.steps, s)
 	}
-	for _, module := range m.drafting {
+	for _, module := range m.idle {
 		take(module.Name)
 	}
-	if units < len(c) {
+	if len(taken) < len(c) {
 		return plan{}, m.unknownUnit(c)
 	}
 	return p, nil

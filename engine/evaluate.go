@@ -58,7 +58,7 @@ func (m *Model) evaluate(ctx context.Context, windows [][]int32, teacher *teachi
 // begin prepares a batch.
 func (e *evaluation) begin(windows [][]int32, s span) {
 	e.b = e.m.layout(windows, s)
-	e.b.x = grow(e.b.x, e.b.rows*e.m.config.Hidden)
+	e.b.x = grow(e.b.x, e.m.stateSize(e.b.rows))
 	e.keys = e.keys[:0]
 	for _, w := range e.b.windows {
 		e.keys = append(e.keys, windowDigest(w))
@@ -187,9 +187,10 @@ func (e *evaluation) saveStates() {
 	e.m.dropActivations()
 	for i := range e.b.windows {
 		key := stateKey(e.keys[i], e.path)
-		if !e.m.states.has(key) && 4*int64(len(e.window(i))) <= e.m.states.limit {
-			state := e.m.freeState(len(e.window(i)))
-			copy(state, e.window(i))
+		if size := e.m.stateSize(len(e.b.windows[i])); !e.m.states.has(key) && 4*int64(size) <= e.m.states.limit {
+			state := e.m.freeState(size)
+			x, carried := e.window(i)
+			copy(state[copy(state, x):], carried)
 			e.m.states.put(key, state)
 		}
 	}
@@ -205,15 +206,16 @@ func (e *evaluation) restoreStates(path [sha256.Size]byte) bool {
 	}
 	for i := range e.b.windows {
 		state, _ := e.m.states.get(stateKey(e.keys[i], path))
-		copy(e.window(i), state)
+		x, carried := e.window(i)
+		copy(carried, state[copy(x, state):])
 	}
 	return true
 }
 
-// window returns the residual stream of a window of the batch.
-func (e *evaluation) window(i int) []float32 {
-	hidden := e.m.config.Hidden
-	return e.b.x[e.b.start[i]*hidden:][:len(e.b.windows[i])*hidden]
+// window returns the residual stream of a window of the batch, and what its positions carry.
+func (e *evaluation) window(i int) (x, carried []float32) {
+	hidden, first, n := e.m.config.Hidden, e.b.start[i], len(e.b.windows[i])
+	return e.b.x[first*hidden:][:n*hidden], e.m.carried(e.b, first, n)
 }
 
 // queue adds the final states of a group of candidates to those waiting for the head.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"math"
 	"slices"
 
 	"github.com/paretopress/paretopress/internal/exact"
@@ -18,7 +19,11 @@ import (
 type experts struct {
 	router      []float32 // [count x Hidden]
 	count, used int
+	width       int           // channels of an expert
+	down        int           // index of that module: 1 if one stack has the rows of gate and then of up
 	shared      *sharedExpert // nil: none
+	routerNorm  *norm         // of the residual stream for the router; nil: it reads what the experts do
+	scales      []float32     // [count] factors of the experts' outputs; nil: none
 }
 
 // loadExperts reads the router of a branch.
@@ -28,17 +33,24 @@ func (m *Model) loadExperts(ck *model.Checkpoint, of model.Branch) (experts, err
 		return experts{}, err
 	}
 	f := experts{router: numbers[model.ExpertsRouter], count: m.config.Experts.Count, used: m.config.Experts.Used}
+	f.down = slices.IndexFunc(of.Modules, model.Module.Last)
+	f.width = of.Modules[f.down].Cols
 	if m.config.SharedFFN > 0 {
 		f.shared = &sharedExpert{numbers[model.ExpertsSharedGate]}
+	}
+	if of.Beside != "" {
+		f.routerNorm, f.scales = &norm{weight: numbers[model.ExpertsRouterNorm], eps: float32(m.config.NormEps)}, numbers[model.ExpertsScales]
+		kernel.Scale(f.routerNorm.weight, float32(1/math.Sqrt(float64(m.config.Hidden))))
 	}
 	return f, nil
 }
 
 func (f experts) inputs() [][]int {
+	routed := [][]int{[]int{moduleGate, moduleUp}[:f.down], {f.down}}
 	if f.shared == nil {
-		return gatedMLP{}.inputs()
+		return routed
 	}
-	return append(gatedMLP{}.inputs(), []int{firstShared + moduleGate, firstShared + moduleUp}, []int{firstShared + moduleDown})
+	return append(routed, []int{firstShared + moduleGate, firstShared + moduleUp}, []int{firstShared + moduleDown})
 }
 
 func (experts) norms() []*norm { return nil }
@@ -63,7 +75,8 @@ type routes struct {
 
 	in operand // normed input of each row
 	// These have a row for each slot.
-	x, gate, up, act, out operand
+	x, gateUp, act, out operand
+	gate, up            *operand // the halves of gateUp
 
 	shared sharedRows
 }
@@ -92,10 +105,17 @@ func (f experts) route(ctx context.Context, m *Model, b *batch, br *branch, x []
 			row, in := r.row+i, t.in.row(r.row+i)
 			br.norm.apply(in, x[row*hidden:][:hidden])
 			tap.record(0, r, i, 0, in)
+			if f.routerNorm != nil {
+				s.out = grow(s.out, hidden)
+				in = s.out
+				f.routerNorm.apply(in, x[row*hidden:][:hidden])
+			}
 			for e := range f.count {
 				s.scores[e] = kernel.Dot(in, f.router[e*hidden:][:hidden])
 			}
-			choose(t.expert[row*f.used:][:f.used], t.weight[row*f.used:][:f.used], s.scores)
+			chosen := t.expert[row*f.used:][:f.used]
+			choose(chosen, t.weight[row*f.used:][:f.used], s.scores)
+			m.carries.routes.in(m.carried(b, row, 1))[br.block] = routeDigest(chosen)
 		}
 	})
 	if err != nil {
@@ -116,9 +136,9 @@ func (f experts) route(ctx context.Context, m *Model, b *batch, br *branch, x []
 	}
 	t.x.reset(slots, hidden)
 	t.out.reset(slots, hidden)
-	for _, o := range []*operand{&t.gate, &t.up, &t.act} {
-		o.reset(slots, m.config.FFN)
-	}
+	t.act.reset(slots, f.width)
+	t.gateUp.reset(slots, 2*f.width)
+	t.gate, t.up = t.gateUp.columns(0, f.width), t.gateUp.columns(f.width, f.width)
 	t.shared.reset(b.rows, m.config.SharedFFN)
 	return t, nil
 }
@@ -173,14 +193,32 @@ func (t *routes) eachExpert(ctx context.Context, m *Model, f func(e int, s *scra
 	return ctx.Err()
 }
 
-// gateAndUp computes the first two modules of an expert.
-func (t *routes) gateAndUp(m *Model, e int, choices []choice, s *scratch) error {
+// firsts returns the outputs of the modules before down, or later their gradients.
+func (f experts) firsts(t *routes) []*operand {
+	if f.down == 1 {
+		return []*operand{&t.gateUp}
+	}
+	return []*operand{t.gate, t.up}
+}
+
+// gateAndUp computes the modules of an expert before down.
+func (f experts) gateAndUp(m *Model, t *routes, e int, choices []choice, s *scratch) error {
 	x := t.gather(e, &t.x, &t.in)
 	in := x.read(m, 0, x.n, &s.in)
-	if err := m.expertTimes(t.of(e, &t.gate), in, choices[moduleGate], e, s); err != nil {
-		return err
+	for i, o := range f.firsts(t) {
+		if err := m.expertTimes(t.of(e, o), in, choices[i], e, s); err != nil {
+			return err
+		}
 	}
-	return m.expertTimes(t.of(e, &t.up), in, choices[moduleUp], e, s)
+	return nil
+}
+
+// scale returns the factor of an expert's output beside the router's weight.
+func (f experts) scale(e int) float32 {
+	if f.scales == nil {
+		return 1
+	}
+	return f.scales[e]
 }
 
 func (f experts) forward(ctx context.Context, p *pass) error {
@@ -191,21 +229,23 @@ func (f experts) forward(ctx context.Context, p *pass) error {
 	}
 	peaks := make([]float32, f.count)
 	err = t.eachExpert(ctx, m, func(e int, s *scratch) error {
-		if err := t.gateAndUp(m, e, p.choices, s); err != nil {
+		if err := f.gateAndUp(m, t, e, p.choices, s); err != nil {
 			return err
 		}
 		for slot := t.first[e]; slot < t.first[e+1]; slot++ {
 			act := t.act.row(slot)
 			m.activate(act, t.gate.row(slot), t.up.row(slot))
 			if p.tap != nil {
-				p.tap.recordExpert(0, e, t.x.row(slot))
-				p.tap.recordExpert(1, e, act)
 				peaks[e] = max(peaks[e], peakOf(act))
 			}
-			kernel.Scale(act, t.weight[t.choice[slot]])
 		}
 		act := t.of(e, &t.act)
-		return m.expertTimes(t.of(e, &t.out), act.read(m, 0, act.n, &s.act), p.choices[moduleDown], e, s)
+		p.tap.recordExpert(0, e, t.of(e, &t.x), s)
+		p.tap.recordExpert(1, e, act, s)
+		for i := range act.n {
+			kernel.Scale(act.row(i), f.scale(e)*t.weight[t.choice[t.first[e]+i]])
+		}
+		return m.expertTimes(t.of(e, &t.out), act.read(m, 0, act.n, &s.act), p.choices[f.down], e, s)
 	})
 	if err != nil {
 		return err
@@ -231,81 +271,4 @@ func (f experts) addSlots(dst []float32, t *routes, row int) {
 	for _, slot := range t.slot[row*f.used:][:f.used] {
 		kernel.Add(dst, t.out.row(slot))
 	}
-}
-
-// backward holds the choice of experts fixed. The gradient does pass through their weights.
-func (f experts) backward(g *backward, step int, x []float32) error {
-	m, br, choices := g.m, g.m.branches[step], g.plan.steps[step].choices
-	t, err := f.route(g.ctx, m, g.b, br, x, nil)
-	if err != nil {
-		return err
-	}
-	hidden := m.config.Hidden
-	g.slots.reset(t.x.n, hidden)
-	g.din.reset(g.b.rows, hidden)
-	g.next.changed()
-	dWeight := make([]float32, len(t.weight))
-	err = t.eachExpert(g.ctx, m, func(e int, s *scratch) error {
-		if err := t.gateAndUp(m, e, choices, s); err != nil {
-			return err
-		}
-		if err := m.expertBack(t.of(e, &t.act), t.gather(e, &g.slots, g.out), choices[moduleDown], e, false, s); err != nil {
-			return err
-		}
-		for slot := t.first[e]; slot < t.first[e+1]; slot++ {
-			at := t.choice[slot]
-			dWeight[at] = m.weightedGrad(t.act.row(slot), t.gate.row(slot), t.up.row(slot), t.weight[at], s)
-		}
-		if err := m.expertBack(t.of(e, &t.out), t.of(e, &t.gate), choices[moduleGate], e, false, s); err != nil {
-			return err
-		}
-		return m.expertBack(t.of(e, &t.out), t.of(e, &t.up), choices[moduleUp], e, true, s)
-	})
-	if err != nil {
-		return err
-	}
-	err = m.each(g.ctx, g.b, func(r rowBlock, s *scratch) {
-		for row := r.row; row < r.row+r.n; row++ {
-			clear(g.din.row(row))
-			f.addSlots(g.din.row(row), t, row)
-			weights, grads := t.weight[row*f.used:][:f.used], dWeight[row*f.used:][:f.used]
-			mean := kernel.Dot(weights, grads)
-			for j, e := range t.expert[row*f.used:][:f.used] {
-				kernel.AddScaled(g.din.row(row), f.router[e*hidden:][:hidden], weights[j]*(grads[j]-mean))
-			}
-		}
-		if f.shared != nil {
-			f.shared.rowsGrad(g, t, r, s)
-		}
-		g.normGrad(x, &br.norm, r, s)
-	})
-	if err == nil && f.shared != nil {
-		err = f.shared.emit(g, br, t)
-	}
-	if err != nil {
-		return err
-	}
-	for _, of := range []struct {
-		module int
-		dy, x  *operand
-	}{{moduleDown, &g.slots, &t.act}, {moduleUp, &t.up, &t.x}, {moduleGate, &t.gate, &t.x}} {
-		if l := br.modules[of.module]; g.want(l.name) {
-			if err := g.emit(l.name, g.b.rows, l.rows, l.cols, stacked{t, of.dy, of.x}); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// weightedGrad is like [Model.activateGrad] for weight·act(gate)·up, and returns the gradient of
-// the weight.
-func (m *Model) weightedGrad(grad, gate, up []float32, weight float32, s *scratch) float32 {
-	s.gate = grow(s.gate, len(grad))
-	m.activate(s.gate, gate, up)
-	dWeight := kernel.Dot(grad, s.gate)
-	kernel.Scale(grad, weight)
-	m.activateGrad(grad, gate, up)
-	kernel.Scale(grad, weight)
-	return dWeight
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/paretopress/paretopress/model"
 )
 
-// loadMixture loads a converted folder, or returns nil if the engine does not compute it.
+// loadMixture loads a converted folder.
 func loadMixture(t *testing.T, c *modeltest.Converted, o Options) (*Model, *model.Checkpoint) {
 	t.Helper()
 	ck, err := model.OpenAny(c.Folder(t))
@@ -22,9 +22,6 @@ func loadMixture(t *testing.T, c *modeltest.Converted, o Options) (*Model, *mode
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = ck.Close() })
-	if !Supports(ck.Config()) {
-		return nil, ck
-	}
 	m, err := Load(ck, o)
 	if err != nil {
 		t.Fatal(err)
@@ -52,13 +49,8 @@ func gradientsOf(t *testing.T, m *Model, windows [][]int32) map[string][]float32
 
 // TestListedLikeTransformers compares log-probabilities, also of generated tokens, and gradients.
 func TestListedLikeTransformers(t *testing.T) {
-	computed := 0
 	for name, c := range modeltest.ConvertedFamilies() {
 		m, ck := loadMixture(t, c, Options{Threads: 2})
-		if m == nil {
-			continue
-		}
-		computed++
 		var windows [][]int32
 		for n := 2; n <= len(c.Tokens); n++ {
 			windows = append(windows, c.Tokens[:n])
@@ -107,9 +99,6 @@ func TestListedLikeTransformers(t *testing.T) {
 				t.Errorf("%s: the gradient of %s sums to %g, want %g", name, unit.Name, sum, want)
 			}
 		}
-	}
-	if computed != 8 {
-		t.Errorf("%d folders are computed, want all but the two of Gemma 4", computed)
 	}
 }
 
@@ -244,5 +233,39 @@ func TestOtherMixturesAreLeftAlone(t *testing.T) {
 			t.Errorf("%q: supported: %t", name, got)
 		}
 		_ = ck.Close()
+	}
+}
+
+// TestRouting changes a matrix before the routers of both blocks, between them and after them, and
+// compares the count with the choices themselves.
+func TestRouting(t *testing.T) {
+	c := modeltest.ConvertedFamilies()["mixtral"]
+	m, ck := loadMixture(t, c, Options{Threads: 1, Cache: 1 << 24})
+	windows := [][]int32{c.Tokens}
+	teacher, err := m.Teach(t.Context(), windows, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lastChoices := func() []int { return slices.Clone(m.work.routes.expert[:2*(len(c.Tokens)-1)]) }
+	original := lastChoices()
+	var all []model.Variant
+	for _, unit := range []string{"blk.0.attn_v.weight", "blk.1.ffn_down_exps.weight", "blk.1.attn_v.weight"} {
+		all = append(all, model.Variant{unit: scaledUnit(t, ck, unit, -20)})
+	}
+	got, err := m.Score(t.Context(), windows, teacher, all, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := m.Teach(t.Context(), windows, all[2], nil); err != nil {
+		t.Fatal(err)
+	}
+	want, changed := Routing{Choices: 2 * (len(c.Tokens) - 1)}, lastChoices()
+	for at := 0; at < len(original); at += 2 {
+		if !slices.Contains(changed[at:at+2], original[at]) || !slices.Contains(changed[at:at+2], original[at+1]) {
+			want.Other++
+		}
+	}
+	if got[2].Routing != want || want.Other == 0 || got[1].Routing.Other != 0 || got[0].Routing.Other <= want.Choices/2 {
+		t.Errorf("got %v, %v and %v; want over half, none and %v", got[0].Routing, got[1].Routing, got[2].Routing, want)
 	}
 }

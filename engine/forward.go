@@ -34,7 +34,7 @@ type batch struct {
 	rows    int
 	blocks  []rowBlock
 
-	x  []float32 // [rows x Hidden] residual stream
+	x  []float32 // [rows x Hidden] residual stream, then what the rows carry
 	q  rows      // [rows x Heads*headStride] rotated and scaled queries
 	qs buffer    // buffer of q
 	kv kvCache   // keys and values of the current layer
@@ -92,6 +92,7 @@ type scratch struct {
 	tile        []float32 // [blockRows x tileCols] logits
 	teacherTile []float32 // logits of the teacher
 	input       buffer    // [gramRows x rows of the batch] inputs of a module, transposed
+	table       []float32 // a row of the embeddings for each block
 	rounded     []rounded // the input of some modules, rounded
 	expert      *panels   // some rows of an expert's matrix
 
@@ -153,8 +154,8 @@ func (m *Model) layout(windows [][]int32, s span) *batch {
 		longest = max(longest, len(w))
 	}
 	m.extend(longest)
-	b.q = m.rows(&b.qs, b.rows, c.Heads*m.headStride())
-	b.kv.reset(m, b.windows)
+	b.q = m.rows(&b.qs, b.rows, c.Heads*m.headStride(c.HeadDim))
+	b.kv.reset(m, c.HeadDim, b.windows)
 	return b
 }
 
@@ -167,20 +168,19 @@ func (m *Model) extend(n int) {
 
 // embed writes the embeddings of the batch's tokens to its residual stream.
 func (m *Model) embed(b *batch, embedding choice) error {
-	row := b.x
-	for _, w := range b.windows {
+	for i, w := range b.windows {
 		for position, id := range w {
-			if err := m.embedToken(row[:m.config.Hidden], embedding, id, position); err != nil {
+			if err := m.embedToken(b, b.start[i]+position, embedding, id, position); err != nil {
 				return err
 			}
-			row = row[m.config.Hidden:]
 		}
 	}
 	return nil
 }
 
-// embedToken writes the embedding of a token at a position to a row of the residual stream.
-func (m *Model) embedToken(row []float32, embedding choice, id int32, position int) error {
+// embedToken gives a row of a batch the state of a token at a position before the first block.
+func (m *Model) embedToken(b *batch, at int, embedding choice, id int32, position int) error {
+	row, carried := b.x[at*m.config.Hidden:][:m.config.Hidden], m.carried(b, at, 1)
 	embedding.weights.DecodeRows(int(id), 1, row)
 	if m.config.EmbeddingScale != 0 {
 		kernel.Scale(row, float32(m.config.EmbeddingScale))
@@ -191,6 +191,8 @@ func (m *Model) embedToken(row []float32, embedding choice, id int32, position i
 	if notFinite(row) >= 0 {
 		return fault.NotFinite("engine: %s: row %d holds a weight that is NaN or infinite", embedding.name, id)
 	}
+	clear(carried) // for what a dropped branch would have left
+	copy(m.carries.token.in(carried), row)
 	return nil
 }
 
@@ -209,11 +211,11 @@ func (m *Model) each(ctx context.Context, b *batch, f func(rowBlock, *scratch)) 
 
 // headStride returns the stride of the heads in a row of queries: their width, padded to the depth
 // of bfloat16 products in fast numerics.
-func (m *Model) headStride() int {
+func (m *Model) headStride(width int) int {
 	if m.numerics == Exact {
-		return m.config.HeadDim
+		return width
 	}
-	return ceil(m.config.HeadDim, depthBF16)
+	return ceil(width, depthBF16)
 }
 
 // normed returns the normed residual stream of a row block.

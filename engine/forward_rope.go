@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/paretopress/paretopress/internal/exact"
@@ -36,7 +37,7 @@ func newRotaries(c model.Config) [2]*rotary {
 	if c.LocalTheta == 0 {
 		return [2]*rotary{all, all}
 	}
-	return [2]*rotary{all, {inv: c.LocalInvFreq(), scale: scale, factor: 1, head: c.HeadDim}}
+	return [2]*rotary{all, {inv: c.LocalInvFreq(), scale: scale, factor: 1, head: cmp.Or(c.LocalHeadDim, c.HeadDim)}}
 }
 
 // extend extends the tables to positions 0 … n-1. The angle is rounded to float32 before its cosine

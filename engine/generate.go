@@ -28,14 +28,14 @@ func (m *Model) Generate(ctx context.Context, first []int32, n int, next func(te
 	}
 	m.beginForward()
 	c, vocab := m.config, m.config.Vocab
-	b := &batch{windows: texts, rows: len(texts), x: make([]float32, len(texts)*c.Hidden)}
-	b.q = m.rows(&b.qs, b.rows, c.Heads*m.headStride())
+	b := &batch{windows: texts, rows: len(texts), x: make([]float32, m.stateSize(len(texts)))}
+	b.q = m.rows(&b.qs, b.rows, c.Heads*m.headStride(c.HeadDim))
 	m.extend(n)
 	caches, states := make([]kvCache, c.Layers), make([][]float32, c.Layers)
 	for _, br := range m.branches {
 		switch mixer := br.mixer.(type) {
 		case *attention:
-			caches[br.block].reset(m, texts)
+			caches[br.block].reset(m, mixer.dim, texts)
 		case *deltaNet:
 			states[br.block] = make([]float32, len(texts)*mixer.stateSize())
 		}
@@ -48,7 +48,7 @@ func (m *Model) Generate(ctx context.Context, first []int32, n int, next func(te
 			b.blocks = append(b.blocks, rowBlock{window: row, first: at, n: min(each, b.rows-row), row: row, across: true})
 		}
 		for i, text := range texts {
-			if err := m.embedToken(b.x[i*c.Hidden:][:c.Hidden], p.embedding, text[at], at); err != nil {
+			if err := m.embedToken(b, i, p.embedding, text[at], at); err != nil {
 				return nil, err
 			}
 		}
@@ -77,17 +77,18 @@ func (m *Model) Generate(ctx context.Context, first []int32, n int, next func(te
 // TextBytes returns the memory, in bytes, that Generate takes for a text of n tokens: mostly its
 // keys and values.
 func (m *Model) TextBytes(n int) int64 {
-	k := kvCache{numerics: m.numerics, headDim: m.config.HeadDim}
-	keys, values := k.sizes(n)
 	each := int64(4)
 	if m.numerics != Exact {
 		each = 2
 	}
-	cache := each * int64(m.config.KVHeads) * int64(keys+values)
-	bytes := int64(m.config.Layers)*cache + 4*int64(m.config.Vocab)
-	for _, br := range m.branches {
-		if net, ok := br.mixer.(*deltaNet); ok {
-			bytes += 4*int64(net.stateSize()) - cache
+	bytes := 4 * int64(m.config.Vocab)
+	for block := range m.config.Layers {
+		k := kvCache{numerics: m.numerics, headDim: m.config.HeadDimOf(block)}
+		keys, values := k.sizes(n)
+		if net := m.config.DeltaNet; net.Blocks != nil && net.Blocks[block] {
+			bytes += 4 * int64((&deltaNet{DeltaNet: net}).stateSize())
+		} else {
+			bytes += each * int64(m.config.KVHeads) * int64(keys+values)
 		}
 	}
 	return bytes
@@ -109,7 +110,7 @@ func (m *Model) logits(ctx context.Context, b *batch, f *output, logits []float3
 		}
 		head := heads[f.head.key]
 		err = m.each(ctx, b, func(r rowBlock, _ *scratch) {
-			head.times(logits[r.row*vocab+first:], vocab, f.hidden.from(r.row), r.n, 0, head.count())
+			f.head.logits(logits[r.row*vocab+first:], vocab, head, f.hidden.from(r.row), r.n, 0, head.shape()[0])
 		})
 		m.release([]*panels{head})
 		if err != nil {

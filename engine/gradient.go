@@ -69,10 +69,11 @@ type backward struct {
 	// after it.
 	out     *operand
 	mixed   operand
-	outputs []activation // of branches with a norm after them, before that norm
-	in, din operand      // normed input of a branch, and its gradient
-	slots   operand      // out, with a row for each expert of each position
-	bias    operand      // rows of the gradient of a LayerNorm's bias
+	outputs []outputs  // of each step
+	carried activation // gradient of what the rows carry
+	in, din operand    // normed input of a branch, and its gradient
+	slots   operand    // out, with a row for each expert of each position
+	bias    operand    // rows of the gradient of a LayerNorm's bias
 
 	dense  []float32 // rows of a streamed gradient
 	thin   thinProduct
@@ -85,6 +86,7 @@ type backward struct {
 	net       netBackward
 	head      headBackward
 	embedding embeddingBackward
+	perLayer  perLayerBackward
 }
 
 // Gradient runs a candidate over windows, forward and backward, and passes the gradient of the loss
@@ -145,6 +147,9 @@ func (m *Model) Gradient(ctx context.Context, windows [][]int32, c model.Variant
 	hidden := m.config.Hidden
 	g.dy.reset(g.b.rows, hidden)
 	g.next.reset(g.b.rows, hidden)
+	g.carried.reset(g.b.rows, m.carries.width)
+	g.carried.clear()
+	g.perLayer.begin(g)
 	value, err := g.head.run(last < len(p.steps) || slices.ContainsFunc(m.norm.parameters(), g.want))
 	if err != nil {
 		return LossValue{}, err
@@ -152,7 +157,7 @@ func (m *Model) Gradient(ctx context.Context, windows [][]int32, c model.Variant
 	if err := g.head.emit(); err != nil {
 		return LossValue{}, err
 	}
-	for _, module := range m.drafting {
+	for _, module := range m.idle {
 		if !g.want(module.Name) {
 			continue
 		}
@@ -167,6 +172,9 @@ func (m *Model) Gradient(ctx context.Context, windows [][]int32, c model.Variant
 		if err := g.step(i); err != nil {
 			return LossValue{}, err
 		}
+	}
+	if err := g.perLayer.emit(g); err != nil {
+		return LossValue{}, err
 	}
 	if g.wantsEmbeddings() {
 		return value, g.embedding.emit(g)
@@ -224,7 +232,7 @@ func (g *backward) parameters(step int) []string {
 func (g *backward) forward(last int) error {
 	m, b := g.m, g.b
 	size := b.rows * m.config.Hidden
-	b.x = grow(b.x, size)
+	b.x = grow(b.x, m.stateSize(b.rows))
 	if err := m.embed(b, g.plan.embedding); err != nil {
 		return err
 	}
@@ -256,12 +264,14 @@ func (g *backward) advance(step int, s step, back bool) error {
 		}
 		p.ws[i] = w.w
 	}
-	if back && br.after != nil {
-		g.outputs = append(g.outputs, make([]activation, max(0, step+1-len(g.outputs)))...)
-		p.outputs = &g.outputs[step]
-		p.outputs.reset(b.rows, m.config.Hidden)
-	}
 	if back {
+		g.outputs = append(g.outputs, make([]outputs, max(0, step+1-len(g.outputs)))...)
+		if p.outputs = &g.outputs[step]; br.beside != nil {
+			p.outputs.beside.reset(b.rows, m.config.Hidden)
+		}
+		if br.after != nil {
+			p.outputs.after.reset(b.rows, m.config.Hidden)
+		}
 		p.keep = g.keep(step, br.mixer.kept(m, s.width)...)
 		hidden := m.config.Hidden
 		if err := p.each(g.ctx, func(r rowBlock, _ *scratch) {
@@ -286,8 +296,21 @@ func (g *backward) step(i int) error {
 	if br.norm.bias != nil {
 		g.bias.reset(g.b.rows, g.m.config.Hidden)
 	}
+	if br.scale != nil {
+		kernel.Scale(g.dy.data, br.scale[0])
+		g.dy.changed()
+	}
 	if g.out = &g.dy; br.after != nil {
-		if err := g.beforeNorm(br, i); err != nil {
+		if err := g.beforeNorm(br.after, &g.outputs[i].after, g.dy.row); err != nil {
+			return err
+		}
+	}
+	if br.beside != nil { // both branches have the gradient of their sum
+		sum := func(row int) []float32 { return g.m.carries.waiting.in(g.carried.row(row)) }
+		for row := 0; row < g.b.rows && !br.waits(); row++ {
+			copy(sum(row), g.out.row(row))
+		}
+		if err := g.beforeNorm(br.beside, &g.outputs[i].beside, sum); err != nil {
 			return err
 		}
 	}
@@ -307,23 +330,23 @@ func (g *backward) step(i int) error {
 	return nil
 }
 
-// beforeNorm propagates the gradient of a branch's output back through the norm after it.
-func (g *backward) beforeNorm(br *branch, step int) error {
-	n := g.m.config.Hidden
-	g.mixed.reset(g.b.rows, n)
-	g.din.reset(g.b.rows, n) // rows of the gradient of the norm's weight
+// beforeNorm sets g.out to the gradient of x, the output of a branch that has passed a norm. dy
+// returns a row of the gradient after that norm.
+func (g *backward) beforeNorm(n *norm, x *activation, dy func(row int) []float32) error {
+	g.mixed.reset(x.n, x.cols)
+	g.din.reset(x.n, x.cols) // rows of the gradient of the norm's weight
 	err := g.m.each(g.ctx, g.b, func(r rowBlock, s *scratch) {
 		for i := r.row; i < r.row+r.n; i++ {
 			clear(g.mixed.row(i))
-			copy(g.din.row(i), g.dy.row(i))
-			br.after.grad(g.mixed.row(i), g.din.row(i), g.outputs[step].row(i), &s.back)
+			copy(g.din.row(i), dy(i))
+			n.grad(g.mixed.row(i), g.din.row(i), x.row(i), &s.back)
 		}
 	})
 	if err != nil {
 		return err
 	}
 	g.out = &g.mixed
-	return g.emitNorm(br.after, &g.din, nil)
+	return g.emitNorm(n, &g.din, nil)
 }
 
 // normed computes the normed input of a branch for a row block.

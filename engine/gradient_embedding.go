@@ -23,24 +23,15 @@ type tokenUse struct{ id, row int32 }
 // emit passes the gradient to the sink. g.dy is then the gradient of the embedded tokens.
 func (e *embeddingBackward) emit(g *backward) error {
 	c := g.m.config
-	e.dx, e.head = &g.dy, nil
-	if c.TieEmbeddings {
+	if e.head = nil; c.TieEmbeddings {
 		e.head = &g.head
 	}
-	if e.scale = 1; c.EmbeddingScale != 0 { // of what is looked up
-		e.scale = float32(c.EmbeddingScale)
-		for i := range e.dx.n {
-			kernel.Scale(e.dx.row(i), e.scale)
-		}
-		e.dx.changed()
-	}
-	e.order = e.order[:0]
-	for _, w := range g.b.windows {
-		for _, id := range w {
-			e.order = append(e.order, tokenUse{id, int32(len(e.order))})
+	if token := g.m.carries.token; token.n > 0 {
+		for i := range g.dy.n {
+			kernel.Add(g.dy.row(i), token.in(g.carried.row(i)))
 		}
 	}
-	slices.SortStableFunc(e.order, func(a, b tokenUse) int { return cmp.Compare(a.id, b.id) })
+	e.take(g.b, &g.dy, float32(cmp.Or(c.EmbeddingScale, 1)))
 	if p := g.m.positions; p != nil && g.want(p.name) {
 		if err := g.emit(p.name, g.b.rows, c.MaxPositions, c.Hidden, positionGrad{e.dx, g.b}); err != nil {
 			return err
@@ -50,6 +41,22 @@ func (e *embeddingBackward) emit(g *backward) error {
 		return nil
 	}
 	return g.emit(g.m.embedding.name, g.b.rows, c.Vocab, c.Hidden, e)
+}
+
+// take takes dx, the gradient of the rows that were looked up for a batch and multiplied by scale.
+func (e *embeddingBackward) take(b *batch, dx *operand, scale float32) {
+	e.dx, e.scale = dx, scale
+	for i := range dx.n {
+		kernel.Scale(dx.row(i), scale)
+	}
+	dx.changed()
+	e.order = e.order[:0]
+	for _, w := range b.windows {
+		for _, id := range w {
+			e.order = append(e.order, tokenUse{id, int32(len(e.order))})
+		}
+	}
+	slices.SortStableFunc(e.order, func(a, b tokenUse) int { return cmp.Compare(a.id, b.id) })
 }
 
 // positionGrad is the gradient of the embeddings of positions: the sum of the gradients of the

@@ -20,13 +20,14 @@ type backwardScratch struct {
 	centered       []float32 // input of a LayerNorm minus its mean
 	input          []float32 // gradient of the input of a LayerNorm
 	teacherProbs   []float32 // [blockRows x tileCols] the teacher's probabilities
+	logits         []float32 // [tileCols] a copy of a row of logits
 	scaled         []float32 // [tileCols] logits divided by the temperature
 }
 
 // head computes one query head of a window: its output, the gradient of its queries, and its part
 // of the gradients of keys and values. It holds scores for only queryRows queries at a time.
-func (a *attentionBackward) head(g *backward, visibleLast, window, head, kvHead int, s *backwardScratch) {
-	d, n, start := g.m.config.HeadDim, len(g.b.windows[window]), g.b.start[window]
+func (a *attentionBackward) head(g *backward, of *attention, window, head, kvHead int, s *backwardScratch) {
+	d, visibleLast, n, start := of.dim, of.window, len(g.b.windows[window]), g.b.start[window]
 	q, dctx := a.q.data[start*a.q.ld+head*d:], a.dctx.data[start*a.dctx.ld+head*d:]
 	dq, ctx := a.dq.data[start*a.dq.ld+head*d:], a.ctx.data[start*a.ctx.ld+head*d:]
 	keys := packHead(&s.keys, &s.keysT, a.k.data[start*a.k.ld+kvHead*d:], a.k.ld, n, d)

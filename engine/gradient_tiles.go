@@ -51,10 +51,10 @@ func (h *headBackward) sum(r rowBlock, s *scratch, tile, first, width int) {
 	m := h.g.m
 	s.tile = grow(s.tile, blockRows*logitGradLD)
 	warm := h.hasTeacher && h.temperature != 1
-	h.tiles[tile].w.times(s.tile, logitGradLD, h.hidden.read(m, r.row, r.n, &s.in), r.n, 0, h.tiles[tile].w.count())
+	h.choice.logits(s.tile, logitGradLD, h.tiles[tile].w, h.hidden.read(m, r.row, r.n, &s.in), r.n, 0, width)
 	if warm {
 		s.back.teacherProbs = grow(s.back.teacherProbs, blockRows*logitGradLD)
-		h.teacherTiles[tile].w.times(s.back.teacherProbs, logitGradLD, h.teacher.from(r.row), r.n, 0, h.teacherTiles[tile].w.count())
+		h.taughtBy.logits(s.back.teacherProbs, logitGradLD, h.teacherTiles[tile].w, h.teacher.from(r.row), r.n, 0, width)
 	}
 	for i := range r.n {
 		k, logits := r.row+i, s.tile[i*logitGradLD:][:width]
@@ -78,27 +78,25 @@ func (h *headBackward) sum(r rowBlock, s *scratch, tile, first, width int) {
 func (h *headBackward) online(r rowBlock, s *scratch, tile, first, width int) {
 	m := h.g.m
 	s.tile = grow(s.tile, blockRows*logitGradLD)
-	h.tiles[tile].w.times(s.tile, logitGradLD, h.hidden.read(m, r.row, r.n, &s.in), r.n, 0, h.tiles[tile].w.count())
+	h.choice.logits(s.tile, logitGradLD, h.tiles[tile].w, h.hidden.read(m, r.row, r.n, &s.in), r.n, 0, width)
 	for i := range r.n {
 		k, logits := r.row+i, s.tile[i*logitGradLD:][:width]
 		if t := int(h.target[k]) - first; h.draw == 0 && t >= 0 && t < width {
 			h.logit[k] = float64(logits[t])
 		}
-		if h.draw != 0 {
-			s.back.scaled = append(s.back.scaled[:0], logits...)
-		}
+		s.back.logits = append(s.back.logits[:0], logits...)
 		before := h.sums[k]
 		h.sums[k].add(kernel.MaxSumExp(logits))
 		if after := h.sums[k].max; first > 0 && after > before.max {
 			kernel.Scale(h.grad.row(k), float32(exact.Exp(before.max-after)))
 		}
 		kernel.ExpSum(logits, float32(h.sums[k].max))
-		if h.draw == 0 {
-			continue
+		if h.draw != 0 {
+			if t, ok := h.drawTarget(k, first, before, logits); ok {
+				h.target[k], h.logit[k] = int32(first+t), float64(s.back.logits[t])
+			}
 		}
-		if t, ok := h.drawTarget(k, first, before, logits); ok {
-			h.target[k], h.logit[k] = int32(first+t), float64(s.back.scaled[t])
-		}
+		h.choice.capGrad(logits, s.back.logits)
 	}
 	h.addRows(r, s, tile, first, width)
 }
@@ -149,7 +147,9 @@ func (h *headBackward) finishOnline(r rowBlock, s *scratch) {
 			}
 		}
 		kernel.Scale(h.grad.row(k), float32(h.nll/h.sums[k].sum))
-		kernel.AddScaled(h.grad.row(k), row, float32(-h.nll))
+		target := [1]float32{float32(-h.nll)}
+		h.choice.capGrad(target[:], []float32{float32(h.logit[k])})
+		kernel.AddScaled(h.grad.row(k), row, target[0])
 	}
 }
 
@@ -188,14 +188,14 @@ func (h *headBackward) addRows(r rowBlock, s *scratch, tile, first, width int) {
 // value it also adds to the divergence.
 func (h *headBackward) logitGrad(dst []float32, ld int, r rowBlock, s *scratch, tile, first, width int, value bool) {
 	m := h.g.m
-	w, teacher := h.tiles[tile].w, h.teacherTiles[tile].w
-	w.times(dst, ld, h.hidden.read(m, r.row, r.n, &s.in), r.n, 0, w.count())
+	h.choice.logits(dst, ld, h.tiles[tile].w, h.hidden.read(m, r.row, r.n, &s.in), r.n, 0, width)
 	if h.hasTeacher {
 		s.back.teacherProbs, s.back.scaled = grow(s.back.teacherProbs, blockRows*logitGradLD), grow(s.back.scaled, tileCols)
-		teacher.times(s.back.teacherProbs, logitGradLD, h.teacher.from(r.row), r.n, 0, teacher.count())
+		h.taughtBy.logits(s.back.teacherProbs, logitGradLD, h.teacherTiles[tile].w, h.teacher.from(r.row), r.n, 0, width)
 	}
 	for i := range r.n {
 		k, logits := r.row+i, dst[i*ld:][:width]
+		s.back.logits = append(s.back.logits[:0], logits...)
 		if h.hasTeacher {
 			h.teacherLogitGrad(logits, s.back.teacherProbs[i*logitGradLD:][:width], s.back.scaled[:width], k, value)
 		} else {
@@ -204,6 +204,7 @@ func (h *headBackward) logitGrad(dst []float32, ld int, r rowBlock, s *scratch, 
 		if t := int(h.target[k]) - first; t >= 0 && t < width {
 			logits[t] -= float32(h.nll)
 		}
+		h.choice.capGrad(logits, s.back.logits)
 	}
 }
 

@@ -45,6 +45,7 @@ type output struct {
 	memory  buffer // buffer of hidden
 	sums    []logSum
 	out     []prediction // [rows]
+	routes  []float32    // [rows x carries.routes]
 }
 
 // predicting returns the number of positions of a row block whose next token is in the window: all
@@ -62,6 +63,10 @@ func (m *Model) finish(ctx context.Context, b *batch, f *output) error {
 	f.hidden = m.rows(&f.memory, b.rows, hidden)
 	f.sums = grow(f.sums, b.rows)
 	f.out = grow(f.out, b.rows)
+	f.routes = f.routes[:0]
+	for row := range b.rows {
+		f.routes = append(f.routes, m.carries.routes.in(m.carried(b, row, 1))...)
+	}
 	return m.each(ctx, b, func(r rowBlock, s *scratch) {
 		for i := r.row; i < r.row+predicting(b, r); i++ {
 			f.sums[i], f.out[i] = logSum{}, prediction{}
@@ -149,15 +154,14 @@ func (m *Model) predictBlock(b *batch, heads map[string]*panels, first, cols int
 	}
 	for at := 0; at < cols; at += tileCols {
 		width := min(tileCols, cols-at)
-		p0, p1 := at/panelRows, ceil(at+width, panelRows)/panelRows
 		if teacher != nil {
-			heads[teacher.head.key].times(s.teacherTile, tileCols, states.hidden, n, p0, p1)
+			teacher.head.logits(s.teacherTile, tileCols, heads[teacher.head.key], states.hidden, n, at, width)
 		}
 		for _, f := range outputs {
 			if f.err != nil {
 				continue
 			}
-			heads[f.head.key].times(s.tile, tileCols, f.hidden.from(r.row), n, p0, p1)
+			f.head.logits(s.tile, tileCols, heads[f.head.key], f.hidden.from(r.row), n, at, width)
 			for i := range n {
 				logits := s.tile[i*tileCols:][:width]
 				out := &f.out[r.row+i]
@@ -173,6 +177,37 @@ func (m *Model) predictBlock(b *batch, heads map[string]*panels, first, cols int
 				}
 			}
 		}
+	}
+}
+
+// logits writes the logits of n rows x to dst, with stride ld: those of width tokens from row first
+// on of w, a decoded part of the head. first is a multiple of panelRows.
+func (c choice) logits(dst []float32, ld int, w *panels, x rows, n, first, width int) {
+	w.times(dst, ld, x, n, first/panelRows, ceil(first+width, panelRows)/panelRows)
+	if c.cap == 0 {
+		return
+	}
+	for i := range n { // tanh(y) = 1 - 2/(1 + e^2y)
+		row := dst[i*ld:][:width]
+		kernel.Scale(row, 2/c.cap)
+		for j, y := range row {
+			row[j] = min(y, 80) // whose exponential is finite
+		}
+		kernel.Exp(row, row)
+		for j, e := range row {
+			row[j] = c.cap - 2*c.cap/(1+e)
+		}
+	}
+}
+
+// capGrad multiplies the gradients of capped logits by the slope of the cap at these logits.
+func (c choice) capGrad(grads, logits []float32) {
+	if c.cap == 0 {
+		return
+	}
+	for j, x := range logits {
+		x /= c.cap
+		grads[j] *= 1 - float32(x*x)
 	}
 }
 

@@ -36,9 +36,9 @@ func (k *kvCache) sizes(length int) (keys, values int) {
 	return n, ceil(k.headDim, panelRows) * ceil(length, depthBF16)
 }
 
-// reset prepares the cache for the windows of a batch.
-func (k *kvCache) reset(m *Model, windows [][]int32) {
-	k.numerics, k.headDim, k.heads = m.numerics, m.config.HeadDim, m.config.KVHeads
+// reset prepares the cache for heads of a width and the windows of a batch.
+func (k *kvCache) reset(m *Model, headDim int, windows [][]int32) {
+	k.numerics, k.headDim, k.heads = m.numerics, headDim, m.config.KVHeads
 	k.start, k.length = k.start[:0], k.length[:0]
 	size := 0
 	for _, w := range windows {
@@ -153,7 +153,7 @@ func (k *kvCache) clearValues(window, heads, length int) {
 // positions, itself included, or all before it if window is 0. It holds scores for only queryRows
 // queries and keyCols keys at a time and computes the softmax online.
 func (m *Model) attention(b *batch, window, head, kvHead int, r rowBlock, s *scratch, out []float32, ld int) {
-	d := m.config.HeadDim
+	d := b.kv.headDim
 	s.scores = grow(s.scores, queryRows*keyLD)
 	for q0 := 0; q0 < r.n; q0 += queryRows {
 		n := min(queryRows, r.n-q0)
@@ -164,7 +164,7 @@ func (m *Model) attention(b *batch, window, head, kvHead int, r rowBlock, s *scr
 		begin := visible(first, window) / panelRows * panelRows
 		for lo := begin; lo < first+n; lo += keyCols {
 			t.lo, t.hi = lo, min(lo+keyCols, first+n)
-			t.score(b, m.headStride(), s.scores)
+			t.score(b, m.headStride(d), s.scores)
 			probs := rows{f32: s.scores, ld: keyLD}
 			if m.numerics != Exact {
 				probs = m.rows(&s.probs, queryRows, keyCols)

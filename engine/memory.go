@@ -47,7 +47,7 @@ func GradientBytes(c model.Config, tokens int, n Numerics) int64 {
 	branches := c.Branches()
 	for _, br := range branches {
 		if br.Kind == model.KindExperts { // no decoded weights, but six matrices with a row for each chosen expert
-			widest = max(widest, c.Experts.Used*3*(c.Hidden+c.FFN)/4)
+			widest = max(widest, c.Experts.Used*3*(c.Hidden+br.Modules[0].Rows/c.Experts.Count)/4)
 			continue
 		}
 		for i, of := range br.Modules {
@@ -66,5 +66,8 @@ func GradientBytes(c model.Config, tokens int, n Numerics) int64 {
 	// Attention and the head have some 16 matrices as wide as the residual stream; an MLP has
 	// three of its own width, and a fourth to price levels.
 	perToken := int64(len(branches)+16)*int64(c.Hidden) + 4*int64(widest)
+	if c.ValueNorm { // Gemma 4 also keeps the output of each branch, and what it carries
+		perToken += int64(len(branches))*int64(c.Hidden) + 2*int64(carriesOf(c).width)
+	}
 	return 2*each*decoded + 4*int64(tokens)*perToken
 }

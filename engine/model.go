@@ -36,9 +36,10 @@ type Model struct {
 	checkpoint *model.Checkpoint
 	embedding  choice
 	head       choice
-	positions  *positions      // nil: none
-	branches   []*branch       // in forward order
-	drafting   []model.Module  // of heads for multi-token prediction, which have no effect
+	positions  *positions     // nil: none
+	branches   []*branch      // in forward order
+	idle       []model.Module // matrices without an effect: see model.Config.Idle
+	carries    carries
 	norm       norm            // after the last block
 	rotaries   [2]*rotary      // of branches without and with a sliding window; the same if they agree
 	units      map[string]bool // names of linear modules and sub-blocks
@@ -67,7 +68,7 @@ type linear struct {
 	name       string
 	role       model.Role
 	rows, cols int
-	stack      bool          // of a matrix for each expert
+	stack      bool          // of a matrix for each expert, or a table: it is never decoded whole
 	dense      model.Weights // weights in the checkpoint
 	bias       []float32     // nil: none
 }
@@ -173,15 +174,15 @@ func (m *Model) load(ck *model.Checkpoint) error {
 	}
 	m.checkpoint = ck
 	m.embedding = choice{key: c.EmbeddingUnit(), name: c.EmbeddingUnit(), weights: embedding.Weights()}
-	m.head = choice{key: headKey, name: model.Head, weights: head.Weights()}
+	m.head = choice{key: headKey, name: model.Head, weights: head.Weights(), cap: float32(c.LogitCap)}
 	if !c.TieEmbeddings {
 		m.head.name = c.HeadUnit()
 	}
-	m.drafting = nil
-	mtp := c.MTP()
+	m.idle, m.carries = nil, carriesOf(c)
+	idle := c.Idle()
 	for _, module := range c.Matrices() {
-		if mtp[module.Name] {
-			m.drafting, m.units[module.Name] = append(m.drafting, module), true
+		if idle[module.Name] {
+			m.idle, m.units[module.Name] = append(m.idle, module), true
 		}
 	}
 	m.rotaries = newRotaries(c)
@@ -202,15 +203,21 @@ func (m *Model) load(ck *model.Checkpoint) error {
 // loadBranch reads the norms and biases of a branch, and finds its weights.
 func (m *Model) loadBranch(ck *model.Checkpoint, of model.Branch) (_ *branch, err error) {
 	c, br := m.config, &branch{name: of.Name, block: of.Block, sub: of.Sub}
-	if br.norm, err = m.loadNorm(ck, of.Norm, c.Hidden); err != nil {
-		return nil, err
-	}
-	if of.After != "" {
-		after, err := m.loadNorm(ck, of.After, c.Hidden)
-		if err != nil {
+	if of.Norm != "" {
+		if br.norm, err = m.loadNorm(ck, of.Norm, c.Hidden); err != nil {
 			return nil, err
 		}
-		br.after = &after
+	}
+	if br.beside, err = m.optionalNorm(ck, of.Beside, c.Hidden); err != nil {
+		return nil, err
+	}
+	if br.after, err = m.optionalNorm(ck, of.After, c.Hidden); err != nil {
+		return nil, err
+	}
+	if of.Scale != "" {
+		if br.scale, err = vector(ck, of.Scale+".weight", 1); err != nil {
+			return nil, err
+		}
 	}
 	m.units[br.name] = true
 	for _, module := range of.Modules {
@@ -232,21 +239,10 @@ func (m *Model) loadBranch(ck *model.Checkpoint, of model.Branch) (_ *branch, er
 		br.mixer, err = m.loadDeltaNet(ck, of)
 	case of.Kind == model.KindExperts:
 		br.mixer, err = m.loadExperts(ck, of)
+	case of.Kind == model.KindPerLayer:
+		br.mixer, err = m.loadPerLayer(ck, of, br)
 	case of.Sub == model.Attention:
-		a := &attention{window: c.Window(of.Block), fused: c.FusedQKV, gated: c.GatedAttention, rotary: m.rotaries[0]}
-		if a.window > 0 {
-			a.rotary = m.rotaries[1]
-		}
-		if of.QNorm != "" {
-			var norms [2]norm
-			for i, name := range []string{of.QNorm, of.KNorm} {
-				if norms[i], err = m.loadNorm(ck, name, c.HeadDim); err != nil {
-					return nil, err
-				}
-			}
-			a.qNorm, a.kNorm = &norms[0], &norms[1]
-		}
-		br.mixer = a
+		br.mixer, err = m.loadAttention(ck, of)
 	case c.Ungated:
 		br.mixer = plainMLP{}
 	default:
@@ -280,6 +276,15 @@ func (m *Model) loadNorm(ck *model.Checkpoint, name string, n int) (norm, error)
 	of.ones = ones(nil, n)
 	of.bias, err = vector(ck, name+".bias", n)
 	return of, err
+}
+
+// optionalNorm is loadNorm, or nil for the name "".
+func (m *Model) optionalNorm(ck *model.Checkpoint, name string, n int) (*norm, error) {
+	if name == "" {
+		return nil, nil
+	}
+	of, err := m.loadNorm(ck, name, n)
+	return &of, err
 }
 
 // loadPositions decodes the embeddings of positions.

@@ -85,7 +85,8 @@ type choice struct {
 	weights model.Weights  // nil: the output is 0
 	bias    []float32      // nil: none
 	inputs  model.Rounding // nil: none
-	stack   bool           // of experts, which are decoded one by one
+	stack   bool           // of experts, which are decoded one by one, or a table
+	cap     float32        // of a head: see model.Config.LogitCap
 }
 
 // part returns a choice of some rows or columns of the weights, without bias. key identifies them.

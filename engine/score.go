@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"math"
 
@@ -23,6 +24,7 @@ type Outcome struct {
 	// positions at which the teacher has the same most probable token.
 	KL      [][]float32
 	SameTop []int
+	Routing Routing // of all windows; zero unless the teacher has the same experts
 	// Err is set if there are no scores because a weight of the candidate or its output is NaN or
 	// infinite. It then matches model.ErrNotFinite.
 	Err error
@@ -88,12 +90,19 @@ func (m *Model) score(ctx context.Context, windows [][]int32, starts []int, t *T
 			}
 			var kl []float32
 			var same int
+			var routing Routing
 			if teacher != nil {
-				kl, same = compare(f.out[b.start[i]:][start-1:len(w)-1], teacher.windows[b.first+i].top[start-1:])
+				taught, blocks := teacher.windows[b.first+i], m.carries.routes.n
+				kl, same = compare(f.out[b.start[i]:][start-1:len(w)-1], taught.top[start-1:])
+				if t.mixture == (mixture{m.config.Experts, blocks}) {
+					routing.add(f.routes[b.start[i]*blocks:], taught.routes)
+				}
 			}
 			for _, c := range f.members {
 				if teacher != nil {
 					outcomes[c].KL[b.first+i], outcomes[c].SameTop[b.first+i] = kl, same
+					outcomes[c].Routing.Choices += routing.Choices
+					outcomes[c].Routing.Other += routing.Other
 				}
 				outcomes[c].Windows[b.first+i] = score
 				if outcomes[c].Err == nil && (!finite(score.NLL) || !finite(score.KL)) {
@@ -110,11 +119,8 @@ func (m *Model) score(ctx context.Context, windows [][]int32, starts []int, t *T
 		return nil, err
 	}
 	for i, err := range failed {
-		if err != nil {
-			outcomes[i].Err = err
-		}
-		if outcomes[i].Err != nil {
-			outcomes[i].Windows, outcomes[i].KL, outcomes[i].SameTop = nil, nil, nil
+		if err := cmp.Or(err, outcomes[i].Err); err != nil {
+			outcomes[i] = Outcome{Err: err}
 		}
 	}
 	return outcomes, nil

@@ -80,13 +80,30 @@ func (t *tap) record(input int, r rowBlock, i, first int, part []float32) {
 	}
 }
 
-// recordExpert adds an input of an expert to its sums. One thread at a time may do so for an
-// expert.
-func (t *tap) recordExpert(input, expert int, x []float32) {
+// recordExpert adds the inputs of an expert to its sums, in float32 in both numerics. One thread at
+// a time may do so for an expert. A nil tap does nothing.
+func (t *tap) recordExpert(input, expert int, x *operand, s *scratch) {
+	if t == nil {
+		return
+	}
 	g := &t.grams[input]
-	g.Experts[expert]++
-	for j, v := range x {
-		g.ByExpert[expert][j] += float32(v * v)
+	g.Experts[expert] += x.n
+	squares := g.ByExpert[expert]
+	for i := range x.n {
+		for j, v := range x.row(i) {
+			squares[j] += float32(v * v)
+		}
+	}
+	if g.Own == nil {
+		return
+	}
+	ld := pad(x.n)
+	s.input.f32, s.decode = grow(s.input.f32, g.Cols*ld), grow(s.decode, ceil(g.Cols, panelRows)*x.n)
+	kernel.Transpose(s.input.f32, ld, x.data, x.ld, x.n, g.Cols)
+	all := kernel.Panels{Rows: g.Cols, Cols: x.n, Data: s.decode}
+	all.PackTransposed(0, x.data, x.ld, x.n)
+	for first := 0; first < g.Cols; first += gramRows {
+		kernel.MatMul(g.Own[expert][first*g.Cols:], g.Cols, s.input.f32[first*ld:], ld, min(gramRows, g.Cols-first), &all, first/panelRows, all.Panels(), true)
 	}
 }
 
@@ -163,13 +180,13 @@ func (t *tap) product(g *Gram, input int, first int, s *scratch) {
 	kernel.MatMulBF16(sum, g.Cols, s.input.bf16, ld, n, &rest, 0, rest.Panels(), true)
 }
 
-// mirror copies the upper half of a Gram to the lower.
-func mirror(g Gram) {
+// mirror copies the upper half of a Gram matrix, which may be nil, to the lower.
+func mirror(sum []float32, cols int) {
 	const band = 8 // rows that are read together, so that each line of the cache is fetched once
-	for first := 0; first < g.Cols && g.Sum != nil; first += band {
-		for i := first + 1; i < g.Cols; i++ {
+	for first := 0; first < cols && sum != nil; first += band {
+		for i := first + 1; i < cols; i++ {
 			for j := first; j < min(first+band, i); j++ {
-				g.Sum[i*g.Cols+j] = g.Sum[j*g.Cols+i]
+				sum[i*cols+j] = sum[j*cols+i]
 			}
 		}
 	}

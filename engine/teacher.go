@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/paretopress/paretopress/model"
 )
@@ -12,18 +13,25 @@ import (
 // Teacher holds the predictions of a model, from which the KL divergence of a candidate is computed
 // exactly over the whole vocabulary. For each predicting position it keeps the final hidden state
 // after the norm, the log-sum-exp of the logits and the most probable token, which takes
-// 4·Hidden+12 bytes a token in exact numerics and 2·Hidden+12 in fast. The logits, which would take
-// 4·Vocab bytes, are recomputed with the head of the model that taught, so its checkpoint must stay
-// open.
+// 4·Hidden+12 bytes a token in exact numerics and 2·Hidden+12 in fast; a mixture adds 4 for each
+// block. The logits, which would take 4·Vocab bytes, are recomputed with the head of the model that
+// taught, so its checkpoint must stay open.
 //
 // A Teacher is immutable and may be used concurrently by several models of the same width,
 // vocabulary and numerics.
 type Teacher struct {
 	numerics      Numerics
 	hidden, vocab int
+	mixture       mixture
 	checkpoint    *model.Checkpoint                   // the one that has the head
 	head          choice                              // without weights in what Only returns
 	windows       map[[sha256.Size]byte]teacherStates // by the window's tokens
+}
+
+// mixture is what two models must share for their choices of experts to be comparable.
+type mixture struct {
+	model.Experts
+	blocks int
 }
 
 // teaching is the part of a teacher for the windows of a call or of a batch.
@@ -37,6 +45,7 @@ type teacherStates struct {
 	hidden rows
 	lse    []float64 // [positions]
 	top    []int32   // [positions], the most probable tokens
+	routes []float32 // [positions x carries.routes] of the whole window
 }
 
 // from returns the rows from position p on.
@@ -68,6 +77,7 @@ func (m *Model) Teach(ctx context.Context, windows [][]int32, v model.Variant, p
 			for j, p := range f.out[b.start[i]:][:n] {
 				rows.lse[j], rows.top[j] = p.lse, p.top
 			}
+			rows.routes = slices.Clone(f.routes[b.start[i]*m.carries.routes.n:][:n*m.carries.routes.n])
 			t.windows[windowDigest(w)] = rows
 		}
 		if progress != nil {
@@ -87,22 +97,23 @@ func (m *Model) Teach(ctx context.Context, windows [][]int32, v model.Variant, p
 // newTeacher returns a teacher without windows whose predictions are made by a head of the model.
 func (m *Model) newTeacher(head choice) *Teacher {
 	return &Teacher{numerics: m.numerics, hidden: m.config.Hidden, vocab: m.config.Vocab, checkpoint: m.checkpoint, head: head,
-		windows: make(map[[sha256.Size]byte]teacherStates)}
+		mixture: mixture{m.config.Experts, m.carries.routes.n}, windows: make(map[[sha256.Size]byte]teacherStates)}
 }
 
 // TeacherBytes returns the memory of a teacher for a window of n tokens.
 func (m *Model) TeacherBytes(n int) int64 {
-	if m.numerics == Exact {
-		return int64(4*pad(m.config.Hidden)+12) * int64(n-1)
+	hidden := 4 * pad(m.config.Hidden)
+	if m.numerics != Exact {
+		hidden = 2 * padBF16(m.config.Hidden)
 	}
-	return int64(2*padBF16(m.config.Hidden)+12) * int64(n-1)
+	return int64(hidden+12+4*m.carries.routes.n) * int64(n-1)
 }
 
 // Bytes returns the memory of the teacher's states.
 func (t *Teacher) Bytes() int64 {
 	var n int64
 	for _, w := range t.windows {
-		n += w.hidden.bytes() + 12*int64(len(w.lse))
+		n += w.hidden.bytes() + 12*int64(len(w.lse)) + 4*int64(len(w.routes))
 	}
 	return n
 }

@@ -36,6 +36,11 @@ func Cached(keys, values CacheType, c model.Config, peaks []model.CachePeaks) (m
 		var err error
 		switch {
 		case !known:
+		case !of.kind.Calibrated() && c.LocalHeadDim > 0:
+			r.Layers = make([]model.Rounding, c.Layers)
+			for i := 0; i < c.Layers && err == nil; i++ {
+				r.Layers[i], err = cacheRounding(of.unit, of.kind, c.HeadDimOf(i), model.CachePeaks{})
+			}
 		case !of.kind.Calibrated():
 			r.Inputs, err = cacheRounding(of.unit, of.kind, c.HeadDim, model.CachePeaks{})
 		case len(peaks) != c.Layers:
@@ -45,7 +50,7 @@ func Cached(keys, values CacheType, c model.Config, peaks []model.CachePeaks) (m
 			r.Layers = make([]model.Rounding, c.Layers)
 			for i, p := range peaks {
 				if p.Keys != nil && err == nil {
-					r.Layers[i], err = cacheRounding(of.unit, of.kind, c.HeadDim, p)
+					r.Layers[i], err = cacheRounding(of.unit, of.kind, c.HeadDimOf(i), p)
 				}
 			}
 		}

@@ -28,7 +28,7 @@ type Branch struct {
 	Name    string // of the unit that drops it: model.layers.0.mlp or blk.0.ffn
 	Block   int
 	Sub     Sub
-	Norm    string // name of the norm before it, without ".weight"
+	Norm    string // name of the norm before it, without ".weight"; "" for none
 	After   string // name of the norm of its output; "" for none
 	Modules []Module
 	// QNorm and KNorm are the names of the norms of the heads of queries and keys; "" for none.
@@ -36,6 +36,16 @@ type Branch struct {
 	Kind         BranchKind
 	// Tensors are the small tensors that a branch of its kind has beside norms and modules.
 	Tensors []TensorSpec
+	// KeysFrom names the earlier attention whose keys and values this one reads; "": it has its
+	// own.
+	KeysFrom string
+	// Two branches in a row may run side by side: both read the same residual stream, and the sum
+	// of their outputs passes the norm After of the second. Beside names the norm that each output
+	// passes before that sum; "": the branch runs alone.
+	Beside string
+	// Scale names the tensor of one number that multiplies the residual stream after the branch; ""
+	// for none.
+	Scale string
 }
 
 // BranchKind says what a branch computes.
@@ -46,6 +56,7 @@ const (
 	KindPlain    BranchKind = iota // attention or an MLP, by its Sub
 	KindExperts                    // stacks of gated MLPs, then perhaps one that all tokens share
 	KindDeltaNet                   // see DeltaNet
+	KindPerLayer                   // a gated MLP whose "up" is an embedding of the token for this block
 )
 
 // Roles lists the linear modules of a sub-block in forward order.
@@ -64,8 +75,8 @@ func (c Config) SubBlock(block int, sub Sub) string { return c.name(block, ggmlS
 
 // Branches lists the branches of all blocks in forward order, without those that the model lacks.
 func (c Config) Branches() []Branch {
-	if c.Listed() && !c.listed.structured {
-		return nil
+	if c.Listed() && (!c.listed.structured || c.listed.branches != nil) {
+		return slices.Clone(c.listed.branches)
 	}
 	out := make([]Branch, 0, 2*c.Layers)
 	for b := range c.Layers {

@@ -41,6 +41,8 @@ type Config struct {
 	AttentionScale float64 // factor of the products of queries and keys; 0: 1/sqrt(HeadDim)
 	ResidualScale  float64 // factor of each branch's output; 0: 1
 	LogitDivisor   float64 // 0: 1
+	LogitCap       float64 // a logit x becomes LogitCap·tanh(x/LogitCap); 0: it stays
+	ValueNorm      bool    // each head of values passes an RMSNorm without weights
 	PairedHeads    bool    // element 2i of a head is rotated with 2i+1, and not element i with i+HeadDim/2
 	RotaryDim      int     // first elements of a head that are rotated; 0: all
 	GatedAttention bool    // each head's query is followed by gates of its output
@@ -52,6 +54,8 @@ type Config struct {
 	FullLayers    int     // number of first layers without the sliding window
 	WindowEvery   int     // every layer of this number has no sliding window: 6, 12, … for 6; 0: none
 	LocalTheta    float64 // base of the rotary frequencies of layers with a sliding window, which are not scaled; 0: RopeTheta
+	LocalHeadDim  int     // width of a head in layers with a sliding window; 0: HeadDim
+	Windowed      []bool  // which layers have the sliding window; nil: see FullLayers and WindowEvery
 
 	// Absent marks the sub-blocks that the model lacks: element 2b is for the attention of block b,
 	// element 2b+1 for its MLP. The residual stream passes them unchanged. nil: the model has all.
@@ -113,10 +117,18 @@ func (c Config) Within(tokens int) int {
 // Window returns the number of positions visible to a query in the block, itself included; 0 means
 // all positions before it.
 func (c Config) Window(block int) int {
-	if block < c.FullLayers || c.WindowEvery > 0 && (block+1)%c.WindowEvery == 0 {
+	if block < c.FullLayers || c.WindowEvery > 0 && (block+1)%c.WindowEvery == 0 || c.Windowed != nil && !c.Windowed[block] {
 		return 0
 	}
 	return c.SlidingWindow
+}
+
+// HeadDimOf returns the width of a head of attention in the block.
+func (c Config) HeadDimOf(block int) int {
+	if c.LocalHeadDim > 0 && c.Window(block) > 0 {
+		return c.LocalHeadDim
+	}
+	return c.HeadDim
 }
 
 // Activation is the function between the modules of an MLP.

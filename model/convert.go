@@ -49,7 +49,7 @@ func conversionOf(config []byte) *conversion {
 
 // run converts a model. If stored is nil, it only lists the tensors that config.json implies.
 func (f *conversion) run(config []byte, stored map[string]Tensor) (*converter, error) {
-	v := &converter{family: f, settings: config, stored: stored, unused: maps.Clone(stored)}
+	v := &converter{family: f, settings: config, stored: stored, unused: maps.Clone(stored), members: map[string]bool{}}
 	v.json.Tie = f.tied
 	if v.read(&v.json); v.err != nil {
 		return nil, v.err
@@ -79,6 +79,7 @@ func (f *conversion) run(config []byte, stored map[string]Tensor) (*converter, e
 	v.commonKeys()
 	v.embedding()
 	f.describe(v)
+	v.checkMembers()
 	return v, v.err
 }
 

@@ -212,3 +212,30 @@ func TestConvertedWarnsOfWindow(t *testing.T) {
 		t.Errorf("%v, %v, %v", g, lines, err)
 	}
 }
+
+// TestUnknownMembers checks that a member of config.json that nothing reads is named, and that the
+// usual ones are not.
+func TestUnknownMembers(t *testing.T) {
+	for name, c := range modeltest.ConvertedFamilies() {
+		warnings := func() string {
+			ck, err := OpenAny(c.Folder(t))
+			if err != nil {
+				return "error: " + err.Error()
+			}
+			defer func() { _ = ck.Close() }()
+			return strings.Join(ck.Warnings(), "\n")
+		}
+		c.Config["unsloth_fixed"], c.Config["swiglu_limit"] = true, nil
+		if got := warnings(); strings.Contains(got, "config.json has") || strings.HasPrefix(got, "error") {
+			t.Errorf("%s: %s", name, got)
+		}
+		c.Config["swiglu_limit"] = 7
+		if got := warnings(); !strings.Contains(got, "config.json has swiglu_limit, which") {
+			t.Errorf("%s: no warning but %q", name, got)
+		}
+		c.Config["auto_map"] = map[string]string{"AutoModelForCausalLM": "modeling.Own"}
+		if got := warnings(); !strings.HasPrefix(got, "error") || !strings.Contains(got, "swiglu_limit in config.json") {
+			t.Errorf("%s: with code of its own: %q", name, got)
+		}
+	}
+}

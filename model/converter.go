@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/paretopress/paretopress/internal/fault"
@@ -18,6 +19,7 @@ type converter struct {
 	family   *conversion
 	settings []byte // config.json of the text model
 	json     configJSON
+	members  map[string]bool   // of config.json that the family has read
 	stored   map[string]Tensor // of the folder; nil: only config.json is known
 	unused   map[string]Tensor // stored tensors that were not taken yet
 
@@ -34,6 +36,9 @@ const maxExperts = 1 << 12
 func (v *converter) read(members any) {
 	if err := json.Unmarshal(v.settings, members); err != nil {
 		v.fail(fault.Malformed("%v", err))
+	}
+	for _, field := range reflect.VisibleFields(reflect.TypeOf(members).Elem()) {
+		v.members[field.Tag.Get("json")] = true
 	}
 }
 

@@ -106,13 +106,8 @@ func (m *ggufMeta) windowEvery(layers, def int) int {
 	if !m.g.IsArray(m.prefix + key) {
 		return m.uint(key, def)
 	}
-	m.read[key] = true
-	list, err := m.g.Ints(m.prefix + key)
-	if err == nil && len(list) != layers {
-		err = fault.Malformed("%s has %d values for %d layers", m.prefix+key, len(list), layers)
-	}
-	m.keep(err)
-	if err != nil {
+	list := m.each(key, layers, nil)
+	if m.err != nil {
 		return def
 	}
 	every, ok := regular(len(list), func(i int) bool { return list[i] == 0 })

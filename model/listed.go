@@ -21,6 +21,8 @@ type listed struct {
 
 	structure  *Config // see Config.Structure; nil: not known
 	structured bool    // this belongs to such a configuration
+	// branches of such a configuration, if a block is not one attention and one MLP; else nil.
+	branches []Branch
 }
 
 // Listed reports whether the model is described by the table of its GGUF tensors and some numbers

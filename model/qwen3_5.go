@@ -51,11 +51,13 @@ type deltaNetJSON struct {
 // describeQwen35 describes both forms of the family; ffn copies a block's MLP or its experts.
 func describeQwen35(v *converter, ffn func(scope)) {
 	j := struct {
-		Interval int   `json:"full_attention_interval"`
-		Heads    int   `json:"mtp_num_hidden_layers"`
-		Gated    *bool `json:"attn_output_gate"`
-	}{Interval: 4}
+		Interval int    `json:"full_attention_interval"`
+		Heads    int    `json:"mtp_num_hidden_layers"`
+		Gated    *bool  `json:"attn_output_gate"`
+		Gate     string `json:"output_gate_type"` // of the delta net
+	}{Interval: 4, Gate: "silu"}
 	v.read(&j)
+	v.refuseIf(j.Gate != "silu" && j.Gate != "swish", "output_gate_type %q", j.Gate)
 	v.refuseIf(!or(j.Gated, true), "attention without a gate (attn_output_gate)")
 	net := readDeltaNet(v)
 	qwen35Rotary(v)

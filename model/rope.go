@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/paretopress/paretopress/internal/exact"
@@ -68,7 +69,7 @@ func (c Config) InvFreq() []float32 {
 // LocalInvFreq returns the frequencies of layers with a sliding window.
 func (c Config) LocalInvFreq() []float32 {
 	if c.LocalTheta > 0 {
-		c.RopeTheta, c.RopeScaling = c.LocalTheta, nil
+		c.RopeTheta, c.RopeScaling, c.HeadDim = c.LocalTheta, nil, cmp.Or(c.LocalHeadDim, c.HeadDim)
 	}
 	return c.InvFreq()
 }

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -37,41 +38,54 @@ func (c Config) Structure() (_ Config, known bool) {
 // structureOf returns the structure of a listed model, or nil if the file has a key or a tensor
 // that has no place in it.
 func structureOf(g *gguf.File, listing Config) *Config {
-	at := slices.IndexFunc(structured, func(f *family) bool { return f.gguf == listing.Arch })
-	e := listing.Experts
+	e, m := listing.Experts, ggufMeta{g: g, prefix: listing.Arch + ".", read: map[string]bool{}}
 	routed := e.Count > 1 && e.Used > 0 && e.Used <= e.Count && e.Groups == 1
-	if at < 0 || !routed && (e.Count > 0 || listing.Arch != "qwen35") {
+	if e.Count > 0 && !routed || !m.off("expert_weights_scale") || !m.off("expert_gating_func") || !g.Bool(m.prefix+"rope.scaling.finetuned", true) {
 		return nil
 	}
 	tensors := map[string]Tensor{}
 	for _, t := range ggufWeights(g) {
 		tensors[t.Name] = t
 	}
-	c, err := structured[at].ggufConfig(g, tensors, true)
-	m := ggufMeta{g: g, prefix: listing.Arch + "."}
-	if err != nil || c.Layers != listing.Layers || c.QKVBias || c.OutBias || c.SlidingWindow > 0 || c.Heads%c.KVHeads != 0 ||
-		c.RotaryDim > 0 && (!c.GatedAttention || c.RotaryDim > c.HeadDim || c.RotaryDim%2 != 0 || c.RopeFactors() != nil) ||
-		!m.off("expert_weights_scale") || !m.off("expert_gating_func") || !g.Bool(m.prefix+"rope.scaling.finetuned", true) {
-		return nil
+	listing.listed = &listed{tensors: listing.listed.tensors, matrices: listing.listed.matrices, structured: true}
+	read := twoBranches
+	if listing.Arch == gemma4.gguf {
+		read = gemma4Structure
 	}
-	if c.Experts, c.PairedHeads = e, structured[at].pairs; routed {
-		c.FFN = listing.ExpertOutputs()[0].Cols
+	if c, ok := read(&m, listing, tensors); ok && c.hasExactly(tensors) {
+		return &c
 	}
-	c.listed = &listed{tensors: listing.listed.tensors, matrices: listing.listed.matrices, structured: true}
-	if !c.hasExactly(tensors) {
-		return nil
-	}
-	return &c
+	return nil
 }
 
-// hasExactly reports whether the tensors are the ones that a structure needs, apart from those of
-// blocks without branches.
+// twoBranches reads the structure of a model of one of the families in structured.
+func twoBranches(m *ggufMeta, listing Config, tensors map[string]Tensor) (_ Config, ok bool) {
+	at := slices.IndexFunc(structured, func(f *family) bool { return f.gguf == listing.Arch })
+	if at < 0 || listing.Experts.Count == 0 && listing.Arch != "qwen35" {
+		return Config{}, false
+	}
+	c, err := structured[at].ggufConfig(m.g, tensors, true)
+	if err != nil || c.Layers != listing.Layers || c.QKVBias || c.OutBias || c.SlidingWindow > 0 || c.Heads%c.KVHeads != 0 ||
+		c.RotaryDim > 0 && (!c.GatedAttention || c.RotaryDim > c.HeadDim || c.RotaryDim%2 != 0 || c.RopeFactors() != nil) {
+		return Config{}, false
+	}
+	c.Experts, c.PairedHeads, c.listed = listing.Experts, structured[at].pairs, listing.listed
+	if c.Experts.Count > 0 {
+		c.FFN = listing.ExpertOutputs()[0].Cols
+	}
+	return c, true
+}
+
+// hasExactly reports whether the tensors are the ones that a structure needs, apart from those that
+// nothing reads.
 func (c Config) hasExactly(tensors map[string]Tensor) bool {
 	want := map[string][]int{c.EmbeddingUnit(): {c.Vocab, c.Hidden}, c.HeadUnit(): {c.Vocab, c.Hidden}, c.LastNorm() + weightSuffix: {c.Hidden}}
 	for _, br := range c.Branches() {
-		want[br.Norm+weightSuffix] = []int{c.Hidden}
-		if br.QNorm != "" {
-			want[br.QNorm+weightSuffix], want[br.KNorm+weightSuffix] = []int{c.HeadDim}, []int{c.HeadDim}
+		d := c.HeadDimOf(br.Block)
+		for name, n := range map[string]int{br.Norm: c.Hidden, br.Beside: c.Hidden, br.After: c.Hidden, br.QNorm: d, br.KNorm: d, br.Scale: 1} {
+			if name != "" {
+				want[name+weightSuffix] = []int{n}
+			}
 		}
 		for _, t := range br.Tensors {
 			want[t.Name] = t.Shape
@@ -80,8 +94,9 @@ func (c Config) hasExactly(tensors map[string]Tensor) bool {
 			want[module.Name] = module.Shape()
 		}
 	}
+	spare := c.spareKeys()
 	for name, t := range tensors {
-		if b, in := BlockOf(name); name == ropeFreqs || in && b >= 0 && b < c.Layers && !c.Has(b, MLP) {
+		if b, in := BlockOf(name); name == ropeFreqs || spare[name] || in && b >= 0 && b < c.Layers && !c.Has(b, MLP) {
 			continue
 		}
 		shape, ok := want[name]
@@ -99,6 +114,42 @@ const (
 	ExpertsRouter     = iota // [experts, Hidden]
 	ExpertsSharedGate        // [Hidden]; only with a shared expert
 )
+
+// Further indices there, of experts that run beside an MLP.
+const (
+	ExpertsRouterNorm = iota + 1 // [Hidden]; over √Hidden, the weight of the router's own norm
+	ExpertsScales                // [experts], factors of their outputs
+)
+
+// Idle returns the names of the matrices on which no prediction of the model depends, as a set:
+// those of [Config.MTP], and the keys and values of blocks that read those of an earlier one.
+func (c Config) Idle() map[string]bool {
+	idle := map[string]bool{}
+	maps.Copy(idle, c.MTP())
+	structure, _ := c.Structure()
+	spare := structure.spareKeys()
+	for _, m := range c.Matrices() {
+		if spare[m.Name] {
+			idle[m.Name] = true
+		}
+	}
+	return idle
+}
+
+// spareKeys returns the names of the tensors for keys and values that a file may have although
+// their attention reads those of an earlier block.
+func (c Config) spareKeys() map[string]bool {
+	spare := map[string]bool{}
+	for _, br := range c.Branches() {
+		if br.KeysFrom == "" {
+			continue
+		}
+		for _, part := range []string{"attn_k", "attn_k_norm", "attn_v"} {
+			spare[c.name(br.Block, part)+weightSuffix] = true
+		}
+	}
+	return spare
+}
 
 // restructure turns a branch as Llama has it into the branch of a listed model.
 func (c Config) restructure(br *Branch) {

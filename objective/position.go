@@ -8,6 +8,10 @@ type Positions struct {
 	SameTop int `json:"same_top"` // with the same most probable token
 	// KL has the number of positions with a KL divergence in each bin: see [klBin].
 	KL map[uint16]int `json:"kl"`
+	// Of a mixture that the engine computes: the choices of experts, one for each position and
+	// block, and those in which at least one expert is not the dense model's.
+	Choices      int `json:"choices,omitempty"`
+	OtherChoices int `json:"other_choices,omitempty"`
 }
 
 // klBin returns the bin of a KL divergence: the exponent and the first 6 bits of the mantissa of
@@ -33,6 +37,9 @@ type PerToken struct {
 	P99     float64 `json:"kl_p99"`    // 99 % of the positions have at most this KL divergence
 	P999    float64 `json:"kl_p999"`   // 99.9 %
 	SameTop float64 `json:"same_top"`  // share of the positions with the same most probable token
+	// Rerouted is the share of a mixture's choices of experts that differ: see [Positions]. It is 0
+	// where it is not known.
+	Rerouted float64 `json:"rerouted,omitempty"`
 }
 
 // Summary returns nil if no position was counted.
@@ -44,7 +51,7 @@ func (p *Positions) Summary() *PerToken {
 	for _, count := range p.KL {
 		n += count
 	}
-	return &PerToken{p.quantile(0.5, n), p.quantile(0.99, n), p.quantile(0.999, n), float64(p.SameTop) / float64(n)}
+	return &PerToken{p.quantile(0.5, n), p.quantile(0.99, n), p.quantile(0.999, n), float64(p.SameTop) / float64(n), float64(p.OtherChoices) / float64(max(p.Choices, 1))}
 }
 
 // quantile returns the middle of the bin that has the position at a share of all n.

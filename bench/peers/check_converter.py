@@ -124,7 +124,7 @@ GEMMA4 = {
     "sliding_window": 8,
     "head_dim": 16,
     "global_head_dim": 32,
-    "final_logit_softcapping": 30.0,
+    "final_logit_softcapping": 3.0,
 }
 GEMMA4_SMALL = GEMMA4 | {
     "hidden_size_per_layer_input": 32,

@@ -103,7 +103,6 @@ def record(case: check_converter.Case, convert: bool) -> dict[str, Any]:
         found["log_probs"] = log_probs(folder, case)
         if convert:
             found |= converted(folder, case.pre)
-        if convert and not case.model_type.startswith("gemma4"):  # which the engine lacks
             found["gradients"] = gradients(folder, case)
         return found
 

@@ -31,7 +31,7 @@ type Converted struct {
 	Keys map[string]any
 	File map[string]string
 
-	Gradients map[string]string // of the mean NLL by PyTorch, like File; nil for Gemma 4
+	Gradients map[string]string // of the mean NLL by PyTorch, like File
 	Tokens    []int32
 	LogProbs  []float64 `json:"log_probs"` // of the tokens after the first, by transformers in float32
 }
