@@ -37,24 +37,60 @@ type Inputs struct {
 	Experts  []int       `json:"experts,omitempty"`
 	ByExpert [][]float32 `json:"-"`
 	NoSum    bool        `json:"no_sum,omitempty"` // there are only these
+	// With HasOwn, each expert also has a matrix like Sum.
+	HasOwn bool        `json:"own,omitempty"`
+	Own    [][]float32 `json:"-"`
 }
 
 // Bytes returns the size of the stored sums.
 func (in Inputs) Bytes() int64 {
 	n := int64(in.Cols)
-	experts := 4 * n * int64(len(in.Experts))
-	switch {
-	case in.NoSum:
-		return experts
-	case in.Bits == CorrelationBits:
-		return experts + 4*n + n*(n-1)
+	triangle := 4 * (n * (n + 1) / 2)
+	if in.Bits == CorrelationBits {
+		triangle = 4*n + n*(n-1)
 	}
-	return experts + 4*(n*(n+1)/2)
+	all := 4 * n * int64(len(in.Experts))
+	if in.HasOwn {
+		all += triangle * int64(len(in.Experts))
+	}
+	if !in.NoSum {
+		all += triangle
+	}
+	return all
+}
+
+// appendSum appends the upper triangle of a Gram matrix.
+func (in Inputs) appendSum(data []byte, sum []float32) []byte {
+	if in.Sum = sum; in.Bits == CorrelationBits {
+		return in.appendCorrelations(data)
+	}
+	for i := range in.Cols {
+		for _, x := range sum[i*in.Cols+i : (i+1)*in.Cols] {
+			data = binary.LittleEndian.AppendUint32(data, math.Float32bits(x))
+		}
+	}
+	return data
+}
+
+// readSum reads a Gram matrix from the start of data, which is long enough, and returns the rest.
+func (in Inputs) readSum(data []byte) (sum []float32, rest []byte) {
+	n := in.Cols
+	if in.Sum = machine.Floats(n * n); in.Bits == CorrelationBits {
+		return in.Sum, in.readCorrelations(data)
+	}
+	for i := range n {
+		for j := i; j < n; j++ {
+			x := math.Float32frombits(binary.LittleEndian.Uint32(data))
+			data = data[4:]
+			in.Sum[i*n+j], in.Sum[j*n+i] = x, x
+		}
+	}
+	return in.Sum, data
 }
 
 // inputsDir holds a file for each block of the model. It begins with a line of JSON, which
 // [storedInputs] describes; the upper triangles follow, row by row, as little-endian float32 or as
-// [correlations], each after the sums of its experts as float32.
+// [correlations], each after the sums of its experts: the squares as float32, and a triangle.
 const inputsDir = "inputs"
 
 type storedInputs struct {
@@ -69,22 +105,17 @@ type storedInputs struct {
 func (b *Bank) PutInputs(block int, all []Inputs) error {
 	var data []byte
 	for _, in := range all {
+		data = slices.Grow(data, int(in.Bytes()))
 		for e := range in.Experts {
 			for _, x := range in.ByExpert[e] {
 				data = binary.LittleEndian.AppendUint32(data, math.Float32bits(x))
 			}
-		}
-		if in.NoSum {
-			continue
-		}
-		if in.Bits == CorrelationBits {
-			data = in.appendCorrelations(slices.Grow(data, int(in.Bytes())))
-			continue
-		}
-		for i := range in.Cols {
-			for _, x := range in.Sum[i*in.Cols+i : (i+1)*in.Cols] {
-				data = binary.LittleEndian.AppendUint32(data, math.Float32bits(x))
+			if in.HasOwn {
+				data = in.appendSum(data, in.Own[e])
 			}
+		}
+		if !in.NoSum {
+			data = in.appendSum(data, in.Sum)
 		}
 	}
 	sum := sha256.Sum256(data)
@@ -169,22 +200,13 @@ func (b *Bank) parseInputs(path string, data []byte) ([]Inputs, error) {
 			for j := range sums {
 				sums[j], data = math.Float32frombits(binary.LittleEndian.Uint32(data)), data[4:]
 			}
-			in.ByExpert = append(in.ByExpert, sums)
-		}
-		if in.NoSum {
-			continue
-		}
-		in.Sum = machine.Floats(n * n)
-		if in.Bits == CorrelationBits {
-			data = in.readCorrelations(data)
-			continue
-		}
-		for i := range n {
-			for j := i; j < n; j++ {
-				x := math.Float32frombits(binary.LittleEndian.Uint32(data))
-				data = data[4:]
-				in.Sum[i*n+j], in.Sum[j*n+i] = x, x
+			if in.ByExpert = append(in.ByExpert, sums); in.HasOwn {
+				sums, data = in.readSum(data)
+				in.Own = append(in.Own, sums)
 			}
+		}
+		if !in.NoSum {
+			in.Sum, data = in.readSum(data)
 		}
 	}
 	return s.Inputs, nil

@@ -16,6 +16,8 @@ func TestInputs(t *testing.T) {
 		t.Fatalf("an empty bank has inputs: %v", err)
 	}
 	want := []Inputs{{Modules: []string{"q", "k"}, Cols: 3, Tokens: 9, Sum: []float32{1, 2, 3, 2, 4, 5, 3, 5, 6}}, {Modules: []string{"o"}, Cols: 1, Tokens: 9, Sum: []float32{-7}}}
+	want = append(want, Inputs{Modules: []string{"experts"}, Cols: 2, Tokens: 9, NoSum: true,
+		Experts: []int{4, 5}, ByExpert: [][]float32{{1, 3}, {4, 6}}, HasOwn: true, Own: [][]float32{{1, 2, 2, 3}, {4, 5, 5, 6}}})
 	if err := b.PutInputs(3, want); err != nil {
 		t.Fatal(err)
 	}

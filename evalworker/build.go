@@ -90,10 +90,10 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 			builder.Condition(grams)
 		}
 		note := func(what string) { p := progress; p.Note = what; report(p) }
-		mtp := s.Config().MTP()
+		idle := s.Config().Idle()
 		for _, m := range s.Config().Matrices() {
-			if block == s.Config().Layers && m.Block < 0 || block == m.Block && mtp[m.Name] && build.Squares == nil {
-				grams = append(grams, evaluator.Gram{Modules: []string{m.Name}}) // looked up or not reached: no inputs
+			if block == s.Config().Layers && m.Block < 0 || block == m.Block && idle[m.Name] && build.Squares == nil {
+				grams = append(grams, builder.NoInputs(m, need[m.Name])) // looked up, or not reached
 			}
 		}
 		if err := visit(ctx, grams, note); err != nil {

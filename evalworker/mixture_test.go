@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -102,4 +103,60 @@ func TestMixtureStaysWithLlama(t *testing.T) {
 	require.NotEqual(t, named, unnamed)
 	runtest.WriteFile(t, job, unnamed)
 	require.Equal(t, first, prepare())
+}
+
+// TestGemma4InEngine makes a file of a model with an embedding for each block and with keys that
+// nothing reads, on one worker and on three.
+func TestGemma4InEngine(t *testing.T) {
+	c := modeltest.ConvertedFamilies()["gemma4"]
+	for name, shape := range c.Shapes {
+		if strings.Contains(name, "language_model.layers.1.self_attn.") {
+			c.Shapes[strings.Replace(name, "layers.1.", "layers.5.", 1)] = shape
+		}
+	}
+	dir := c.Folder(t)
+	var written [][]byte
+	for _, slots := range []int{1, 3} {
+		o, folder := Options{Threads: slots, Slots: slots}, runtest.NewFolder(t, dir, func(j *jobs.Run) {
+			j.Method, j.QuantMethod, j.Group, j.Target, j.Deployable = jobs.MethodGuided, "", 0, "size=480kB", jobs.DeployableGGUF
+			j.Types, j.Budget = []string{"q8_0", "q4_0"}, 1
+		})
+		_, err := RunLocal(t.Context(), folder, 0, o, nil)
+		require.NoError(t, err)
+		w := NewWorkbench(o)
+		defer func() { _ = w.Close() }()
+		files, err := w.WriteFiles(t.Context(), payload.WriteFilesInput{Folder: folder}, runtest.Quiet) // compares scores
+		require.NoError(t, err)
+		ck, err := model.OpenAny(files.Files[0].Path)
+		require.NoError(t, err)
+		defer func() { _ = ck.Close() }()
+		unread, err := ck.Tensor("blk.5.attn_k.weight")
+		require.NoError(t, err)
+		require.Equal(t, "Q4_0", unread.Type)
+		var data []byte
+		for _, tensor := range ck.Parts()[0].Tensors {
+			data = append(data, tensor.Data...)
+		}
+		written = append(written, data)
+
+		// A few rows drawn at random would hardly include a token of the text, and cost nothing.
+		r, err := rundir.OpenSearch(folder)
+		require.NoError(t, err)
+		sampler, err := price.NewSampler(w.host, r)
+		require.NoError(t, err)
+		table, err := model.Dense(ck, model.PerLayerEmbedding)
+		require.NoError(t, err)
+		require.Greater(t, sampler.RowCount(table, model.PerLayerEmbedding), 512)
+	}
+	require.True(t, slices.Equal(written[0], written[1]))
+}
+
+// TestIdleMatricesGetLevels rounds a model with a head for multi-token prediction, which
+// calibration does not reach.
+func TestIdleMatricesGetLevels(t *testing.T) {
+	folder := runtest.NewFolder(t, modeltest.ConvertedFamilies()["qwen3_5"].Folder(t), func(j *jobs.Run) {
+		j.QuantMethod, j.Bits, j.Group, j.Target, j.Budget = "gptq", []int{3, 4}, 32, "bpw=4", 300
+	})
+	_, err := RunLocal(t.Context(), folder, 0, Options{Threads: 1}, nil)
+	require.NoError(t, err)
 }

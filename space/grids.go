@@ -42,7 +42,7 @@ func findGrids(ck *model.Checkpoint, job jobs.Run, sizes Sizes) (map[string]sear
 	switch c := ck.Config(); {
 	case sizes.GGUF != nil:
 		for _, m := range c.Matrices() {
-			if sizes.mtp[m.Name].Name != search.LevelDense { // which is copied as it is
+			if sizes.idle[m.Name].Name != search.LevelDense { // which is copied as it is
 				units[m.Name] = []model.Module{m}
 			}
 		}

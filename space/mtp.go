@@ -14,14 +14,22 @@ import (
 // 8 bits gave 39 to 59 %), and a head is only a block among dozens.
 const mtpType = packed.Q8_0
 
-// mtpLevels returns the one level of each matrix in a model's heads for multi-token prediction:
-// mtpType, or dense if the source has it in no more bytes or its rows are not whole blocks.
-func mtpLevels(c model.Config, sizes *export.GGUFSizes) map[string]search.Choice {
-	levels := map[string]search.Choice{}
-	for name := range c.MTP() {
+// unreadType is the type of matrices that a runtime loads and never reads: a small one that every
+// runtime knows.
+const unreadType = packed.Q4_0
+
+// idleLevels returns the one level of each matrix of [model.Config.Idle]: mtpType or unreadType, or
+// dense if the source has it in no more bytes or its rows are not whole blocks.
+func idleLevels(c model.Config, sizes *export.GGUFSizes) map[string]search.Choice {
+	levels, head := map[string]search.Choice{}, c.MTP()
+	for name := range c.Idle() {
+		kind := unreadType
+		if head[name] {
+			kind = mtpType
+		}
 		levels[name] = search.Choice{Name: search.LevelDense, Bytes: sizes.Assigned(name)}
-		if bytes, err := sizes.Unit(name, mtpType); err == nil && bytes < sizes.Assigned(name) {
-			levels[name] = search.Choice{Name: mtpType.String(), Bytes: bytes}
+		if bytes, err := sizes.Unit(name, kind); err == nil && bytes < sizes.Assigned(name) {
+			levels[name] = search.Choice{Name: kind.String(), Bytes: bytes}
 		}
 	}
 	return levels

@@ -38,7 +38,7 @@ func OfRun(ck *model.Checkpoint, job jobs.Run, digest string) (*search.Space, se
 		return nil, search.Target{}, fault.Mark(fault.ErrJob, err)
 	}
 	if sizes.GGUF != nil {
-		sizes.mtp = mtpLevels(ck.Config(), sizes.GGUF)
+		sizes.idle = idleLevels(ck.Config(), sizes.GGUF)
 	}
 	if digest != "" {
 		if s, target, err := Build(ck.Config(), job, sizes); err == nil && s.Digest() == digest {
@@ -60,7 +60,7 @@ type Sizes struct {
 	Dropped map[string]int64 // by how many bytes a GGUF file grows beside its matrices without a sub-block
 
 	grids map[string]search.Choice // by unit, the level that keeps the grid that it lies on
-	mtp   map[string]search.Choice // by unit, the one level of a head for multi-token prediction
+	idle   map[string]search.Choice // by unit, the one level of a matrix that no prediction depends on
 }
 
 // SizesOf returns the sizes that the space of a job on a model needs.
@@ -151,7 +151,7 @@ func addUnits(s *search.Space, c model.Config, job jobs.Run, target search.Targe
 	case jobs.SpaceQuant, jobs.SpaceJoint:
 		switch {
 		case sizes.GGUF != nil:
-			return ggufUnits(s, c, job, sizes.GGUF, sizes.mtp)
+			return ggufUnits(s, c, job, sizes.GGUF, sizes.idle)
 		case sizes.HF != nil:
 			return hfUnits(s, c, job, sizes.HF)
 		}

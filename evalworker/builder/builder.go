@@ -30,10 +30,11 @@ type Builder struct {
 	// Squares returns the mean squares of what a module reads, for each matrix of a stack, in place
 	// of Gram matrices; nil: there are these. Only levels that need no more can be built then.
 	Squares func(module string) [][]float64
-	// ByExpert has the last matrix of each expert rounded by the mean squares of its own inputs.
-	// The channels of different experts are unrelated, so one Gram matrix for all of them gives
-	// errors 3 to 44 % larger (Granite 3.1 1B-A400M), and few experts see enough tokens for their
-	// own.
+	// ByExpert has each expert rounded by its own Gram matrix where calibration gives it one (see
+	// [evaluator.HasOwnGrams]). Otherwise gate and up take the block's, and down the mean squares
+	// of its own inputs: the channels of different experts are unrelated, so one matrix for all
+	// gives errors 3 to 44 % larger (Granite 3.1 1B-A400M). Experts are most of a mixture's
+	// weights, so their scales get the brief search.
 	ByExpert bool
 	Edition  level.Edition // of the levels; it must be the bank's
 	Aliases  bool          // each level gets its number of bits as an alias, which is unique within a unit
@@ -58,6 +59,7 @@ func (b *Builder) Block(ctx context.Context, need map[string][]level.Level, gram
 	}
 	for _, gram := range grams {
 		var f *obs.Factor
+		stack := b.stackInputs(gram)
 		for _, module := range gram.Modules {
 			m := &moduleLevels{module: module}
 			var lacking []level.Level
@@ -80,8 +82,9 @@ func (b *Builder) Block(ctx context.Context, need map[string][]level.Level, gram
 					if known, err = b.known(module, l); err != nil {
 						return err
 					}
-				} else if l.Calibrated() && b.byExpert(module, gram) {
-					if l, known, err = b.expertJob(ctx, l, gram); err != nil {
+				} else if l.Calibrated() && stack != nil {
+					note("the inputs of " + gram.Modules[0])
+					if l, known, err = stack.job(ctx, l); err != nil {
 						return err
 					}
 				} else if f == nil && l.Calibrated() {
@@ -144,11 +147,13 @@ func (b *Builder) known(module string, l level.Level) (factors []*obs.Factor, er
 		return nil, fault.Job("builder: %s: level %v needs more than the mean squares of the inputs", module, l)
 	}
 	all := b.Squares(module)
-	if b.Rows != nil || b.Sample != nil { // as the prices of the first releases have it
+	brief := b.ByExpert && len(all) > 1
+	if (b.Rows != nil || b.Sample != nil) && !brief { // as the prices of the first releases have it
 		all = [][]float64{MeanInputs(all)}
 	}
-	for _, squares := range all {
+	for i, squares := range all {
 		factors = append(factors, obs.OfSquares(squares))
+		factors[i].Brief = brief
 	}
 	return factors, nil
 }

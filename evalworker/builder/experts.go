@@ -5,19 +5,15 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/obs"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 )
 
 // ExpertsVersion names the way in which new runs round stacks of experts: see [Builder.ByExpert].
-const ExpertsVersion = "experts/1"
-
-// byExpert reports whether each matrix of a module's stack is rounded by its own mean squares.
-func (b *Builder) byExpert(module string, g evaluator.Gram) bool {
-	return b.ByExpert && g.ByExpert != nil &&
-		slices.ContainsFunc(b.Checkpoint.Config().ExpertOutputs(), func(m model.Module) bool { return m.Name == module })
-}
+const ExpertsVersion = "experts/2"
 
 // WithoutFeedback returns the level that builds a type of ggml from mean squares alone, and any
 // other level as it is. Without correlations, the search of scales is all that there is to do.
@@ -30,32 +26,123 @@ func WithoutFeedback(l level.Level) level.Level {
 	return l
 }
 
-// expertJob returns the level and the factors by which the matrices of a stack are built in place
-// of a calibrated level l.
-func (b *Builder) expertJob(ctx context.Context, l level.Level, g evaluator.Gram) (level.Level, []*obs.Factor, error) {
-	all := make([][]float64, len(g.Experts))
-	for e, n := range g.Experts {
-		if n == 0 {
-			continue
+// stackInputs makes the factors of an input of experts, each kind once for all modules and levels.
+type stackInputs struct {
+	b    *Builder
+	gram evaluator.Gram
+	last bool // of the experts' last matrices, whose channels are unrelated
+
+	diagonal, whole []*obs.Factor
+}
+
+// stackInputs returns nil unless the modules of a Gram are stacks that are rounded by expert.
+func (b *Builder) stackInputs(g evaluator.Gram) *stackInputs {
+	if !b.ByExpert || g.ByExpert == nil {
+		return nil
+	}
+	last := slices.ContainsFunc(b.Checkpoint.Config().ExpertOutputs(), func(m model.Module) bool { return m.Name == g.Modules[0] })
+	return &stackInputs{b: b, gram: g, last: last}
+}
+
+// job returns the level and the factors by which the matrices of a stack are built in place of a
+// calibrated level l.
+func (s *stackInputs) job(ctx context.Context, l level.Level) (_ level.Level, _ []*obs.Factor, err error) {
+	if _, ggml := l.GGML(); ggml && (l.Needs() == level.MeanSquares || s.last && s.gram.Own == nil) {
+		for e := len(s.diagonal); e < len(s.gram.Experts); e++ {
+			s.diagonal = append(s.diagonal, obs.OfSquares(s.squares(e)))
+			s.diagonal[e].Brief = true
 		}
-		for _, sum := range g.ByExpert[e] {
-			all[e] = append(all[e], float64(sum)/float64(n))
+		return WithoutFeedback(l), s.diagonal, nil
+	}
+	if s.whole == nil {
+		s.whole, err = s.factors(ctx, l.OrdersInputs())
+	}
+	return l, s.whole, err
+}
+
+// factors returns the factor of each expert for levels that need Gram matrices. ordered says
+// whether they will sort its columns.
+func (s *stackInputs) factors(ctx context.Context, ordered bool) ([]*obs.Factor, error) {
+	g, all := s.gram, make([]*obs.Factor, len(s.gram.Experts))
+	if g.Own != nil {
+		return all, evaluator.Parallel(ctx, s.b.Threads, len(all), func(e int) (err error) {
+			all[e], err = s.own(e, ordered)
+			return err
+		})
+	}
+	shared := map[bool]*obs.Factor{} // by whether a token has reached the expert
+	for e, tokens := range g.Experts {
+		of := g
+		if tokens == 0 && shared[false] == nil {
+			of.Sum, of.Tokens = diagonalOf(s.squares(e)), 1
+		} else if tokens > 0 && s.last && shared[true] == nil { // for levels that no file of a mixture holds
+			var squares [][]float64
+			for e := range g.Experts {
+				squares = append(squares, s.squares(e))
+			}
+			of.Sum, of.Tokens = diagonalOf(MeanInputs(squares)), 1
+		}
+		if shared[tokens > 0] == nil {
+			f, err := s.b.Factor(ctx, of)
+			if err != nil {
+				return nil, err
+			}
+			// Under another's Gram matrix, a pass of descent gains 1 to 2 % for a third of the
+			// time.
+			f.Brief, f.SweepOnly, shared[tokens > 0] = true, true, f
+		}
+		all[e] = shared[tokens > 0]
+	}
+	return all, nil
+}
+
+// priorTokens is how many tokens with equal inputs are added to those of an expert, so that a few
+// tokens do not make some of its channels look unimportant.
+const priorTokens = 16
+
+// squares returns the mean squares of an expert's inputs; all are 1 if no token has reached it.
+func (s *stackInputs) squares(e int) []float64 {
+	sums, mean := s.gram.ByExpert[e], 0.0
+	for _, x := range sums {
+		mean += float64(x) / float64(len(sums))
+	}
+	all := slices.Repeat([]float64{1}, len(sums))
+	if n := float64(s.gram.Experts[e]); mean > 0 {
+		for j, x := range sums {
+			all[j] = (float64(x) + priorTokens*mean/n) / (n + priorTokens)
 		}
 	}
-	if _, ok := l.GGML(); !ok { // such as integers in groups, which no file of a mixture holds
-		diagonal := evaluator.Gram{Modules: g.Modules, Cols: g.Cols, Tokens: 1, Sum: make([]float32, g.Cols*g.Cols)}
-		for j, x := range MeanInputs(all) {
-			diagonal.Sum[j*g.Cols+j] = float32(x)
-		}
-		f, err := b.Factor(ctx, diagonal)
-		return l, []*obs.Factor{f}, err
+	return all
+}
+
+// diagonalOf returns the Gram matrix of one token of uncorrelated inputs.
+func diagonalOf(squares []float64) []float32 {
+	sum := make([]float32, len(squares)*len(squares))
+	for j, x := range squares {
+		sum[j*len(squares)+j] = float32(x)
 	}
-	var factors []*obs.Factor
-	for _, squares := range all {
-		if squares == nil { // no token has reached the expert
-			squares = slices.Repeat([]float64{1}, g.Cols)
-		}
-		factors = append(factors, obs.OfSquares(squares))
+	return sum
+}
+
+// own returns the factor of an expert's own Gram matrix. Before the last matrix, that is pulled
+// towards the block's, which counts as one token for each feature. The last matrix has nothing to
+// be pulled towards, so with fewer tokens than features it keeps only its diagonal.
+func (s *stackInputs) own(e int, ordered bool) (*obs.Factor, error) {
+	g := s.gram
+	sum, tokens := slices.Clone(g.Own[e]), g.Experts[e]
+	condition(sum, g.Cols, max(tokens, 1))
+	if tokens == 0 || s.last && tokens < g.Cols {
+		sum, tokens = diagonalOf(s.squares(e)), 1
+	} else if !s.last {
+		kernel.AddScaled(sum, g.Sum, float32(g.Cols)/float32(g.Tokens))
+		tokens += g.Cols
 	}
-	return WithoutFeedback(l), factors, nil
+	f, err := s.b.Edition.New(nil, sum, g.Cols, tokens)
+	if err != nil {
+		return nil, fault.Job("builder: Hessian of expert %d of %s: %w", e, g.Modules[0], err)
+	}
+	if f.Brief = true; ordered {
+		f.OrderByInput()
+	}
+	return f, nil
 }

@@ -3,6 +3,7 @@ package builder
 import (
 	"context"
 	"math"
+	"slices"
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
@@ -50,6 +51,19 @@ func InputBytes(e level.Edition, c model.Config) (n int64) {
 	return n + triangle(c.Hidden)
 }
 
+// ExpertInputBytes returns what the sums of single experts add to [InputBytes], after calibration
+// on so many tokens.
+func ExpertInputBytes(c model.Config, tokens int) (n int64) {
+	c, _ = c.Structure()
+	for _, m := range c.Modules() {
+		if ReadsFirst(m) && m.Count > 1 {
+			own := evaluator.HasOwnGrams(c.Experts, m.Cols, tokens)
+			n += bank.Inputs{Cols: m.Cols, Bits: bank.CorrelationBits, Experts: make([]int, m.Count), HasOwn: own, NoSum: true}.Bytes()
+		}
+	}
+	return n
+}
+
 // inputBits returns the size of a number in the Gram matrices of a bank, as [bank.Inputs] has it.
 func inputBits(e level.Edition) int {
 	if e == level.FirstEdition {
@@ -72,7 +86,7 @@ func Calibrate(ctx context.Context, s *evaluator.Slot, b *bank.Bank, windows [][
 		}
 		var grams []evaluator.Gram
 		for _, in := range stored {
-			grams = append(grams, evaluator.Gram{Modules: in.Modules, Cols: in.Cols, Tokens: in.Tokens, Sum: in.Sum, Peak: in.Peak, Experts: in.Experts, ByExpert: in.ByExpert})
+			grams = append(grams, evaluator.Gram{Modules: in.Modules, Cols: in.Cols, Tokens: in.Tokens, Sum: in.Sum, Peak: in.Peak, Experts: in.Experts, ByExpert: in.ByExpert, Own: in.Own})
 		}
 		if err := visit(from, grams); err != nil {
 			return err
@@ -89,6 +103,7 @@ func Calibrate(ctx context.Context, s *evaluator.Slot, b *bank.Bank, windows [][
 				in := bank.Inputs{Modules: g.Modules, Cols: g.Cols, Tokens: g.Tokens, Sum: g.Sum, Bits: bits, Peak: finite(g.Peak)}
 				if g.ByExpert != nil {
 					in.Experts, in.ByExpert, in.NoSum = g.Experts, g.ByExpert, g.Sum == nil
+					in.Own, in.HasOwn = g.Own, g.Own != nil
 				}
 				stored = append(stored, in)
 			}
@@ -96,6 +111,16 @@ func Calibrate(ctx context.Context, s *evaluator.Slot, b *bank.Bank, windows [][
 		}
 		return visit(block, grams)
 	}, nil)
+}
+
+// NoInputs returns the Gram of a matrix that calibration does not reach. If one of its levels needs
+// inputs, these count as all alike.
+func NoInputs(m model.Module, levels []level.Level) evaluator.Gram {
+	g := evaluator.Gram{Modules: []string{m.Name}}
+	if slices.ContainsFunc(levels, level.Level.Calibrated) {
+		g.Cols, g.Tokens, g.Sum = m.Cols, 1, diagonalOf(slices.Repeat([]float64{1}, m.Cols))
+	}
+	return g
 }
 
 // finite returns a peak that JSON can hold.
@@ -122,8 +147,13 @@ func PutPeaks(b *bank.Bank, block int, grams []evaluator.Gram) error {
 func Condition(grams []evaluator.Gram) {
 	for _, g := range grams {
 		if g.Sum != nil { // embeddings, which are looked up, and importance files have none
-			bank.Inputs{Cols: g.Cols, Sum: g.Sum}.Round()
-			obs.Shrink(g.Sum, g.Cols, g.Tokens)
+			condition(g.Sum, g.Cols, g.Tokens)
 		}
 	}
+}
+
+// condition is Condition for one matrix.
+func condition(sum []float32, cols, tokens int) {
+	bank.Inputs{Cols: cols, Sum: sum}.Round()
+	obs.Shrink(sum, cols, tokens)
 }

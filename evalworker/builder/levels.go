@@ -43,6 +43,9 @@ func buildLevels(ctx context.Context, threads int, jobs []levelJob, note func(st
 		j := &jobs[i]
 		n, at := 0, 0
 		for k, f := range j.factors {
+			if k+1 < len(j.factors) && j.factors[k+1] == f { // a sample has a row or two of each expert
+				continue
+			}
 			for ; at < j.ends[k]; n++ {
 				rows := j.ends[k] - at
 				if j.level.ByRows() {

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/modeltest"
@@ -70,43 +68,5 @@ func TestSquaresOfStack(t *testing.T) {
 	}
 	if !slices.Equal(got[:half], whole[0][:half]) || !slices.Equal(got[half:], whole[1][half:]) {
 		t.Error("a part is not rounded by its own squares")
-	}
-}
-
-// TestByExpert checks that each expert's last matrix is rounded by its own inputs, and plainly if
-// it had none, whether all rows are built or a sample of them.
-func TestByExpert(t *testing.T) {
-	ck, err := model.OpenAny(modeltest.ConvertedFamilies()["mixtral"].Folder(t))
-	require.NoError(t, err)
-	defer func() { _ = ck.Close() }()
-	module := ck.Config().ExpertOutputs()[0]
-	dense, err := model.Dense(ck, module.Name)
-	require.NoError(t, err)
-	gram := evaluator.Gram{Modules: []string{module.Name}, Cols: module.Cols, Experts: []int{1, 0, 1, 1}}
-	asked, _ := level.Parse("cd-q4_0")
-	want, each := &model.Matrix{Rows: module.Rows, Cols: module.Cols}, module.Rows/module.Count*module.Cols
-	for e, tokens := range gram.Experts {
-		sums, squares := make([]float32, module.Cols), slices.Repeat([]float64{1}, module.Cols)
-		for j := range module.Cols * tokens {
-			squares[j] += float64(100 * ((j + e) % 4))
-			sums[j] = float32(squares[j])
-		}
-		gram.ByExpert = append(gram.ByExpert, sums)
-		p, err := WithoutFeedback(asked).Build(model.Decode(dense).Data[e*each:][:each], each/module.Cols, module.Cols, obs.OfSquares(squares))
-		require.NoError(t, err)
-		want.Data = append(want.Data, model.Decode(p.(model.Weights)).Data...)
-	}
-	for _, rows := range [][]int{nil, {3, 63, 64, 200, 255}} {
-		store, err := bank.Create(filepath.Join(t.TempDir(), "bank"), bank.Header{Model: "m"})
-		require.NoError(t, err)
-		defer func() { _ = store.Close() }()
-		b, part := &Builder{Bank: store, Checkpoint: ck, Threads: 2, ByExpert: true}, model.Weights(want)
-		if rows != nil {
-			b.Sample, part = func(string, model.Weights) []int { return rows }, model.RowsAt(want, rows)
-		}
-		require.NoError(t, b.Block(t.Context(), map[string][]level.Level{module.Name: {asked}}, []evaluator.Gram{gram}, func(string) {}))
-		stored, err := store.Weights(module.Name, asked.String())
-		require.NoError(t, err)
-		require.Equal(t, model.Decode(part).Data, model.Decode(stored).Data)
 	}
 }

@@ -146,5 +146,8 @@ type Gradient interface {
 	RowChanges(rows []int, base model.Weights, levels []model.Weights) ([]RowChange, error)
 }
 
+// HasOwnGrams is [engine.HasOwnGrams], which all evaluators follow.
+func HasOwnGrams(e model.Experts, cols, tokens int) bool { return engine.HasOwnGrams(e, cols, tokens) }
+
 // InEngine reports whether the engine computes a model. Otherwise only llama.cpp does.
 func InEngine(c model.Config) bool { return engine.Supports(c) }

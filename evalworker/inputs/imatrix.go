@@ -62,7 +62,7 @@ func parseImatrix(name string, data []byte, c model.Config) (squares map[string]
 		return nil, nil, fault.Job("--imatrix: %s: %w", name, err)
 	}
 	squares = map[string][][]float64{}
-	known := 0
+	known, idle := 0, c.Idle()
 	for _, m := range c.Matrices() {
 		if m.Block < 0 { // looked up: it has no inputs
 			continue
@@ -72,7 +72,7 @@ func parseImatrix(name string, data []byte, c model.Config) (squares map[string]
 			return nil, nil, fault.Job("--imatrix: %s is not of this model: %w", name, err)
 		}
 		mean := builder.MeanInputs(all)
-		if mean == nil && c.Inside(m) {
+		if mean == nil && c.Inside(m) && !idle[m.Name] {
 			lacks = append(lacks, m.Tensor)
 		}
 		if mean == nil {

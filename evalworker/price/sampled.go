@@ -13,7 +13,6 @@ import (
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/level"
-	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
 )
 
@@ -101,13 +100,10 @@ type rowSample struct {
 	together bool
 }
 
-// sampleOf returns the sample of a module with the given number of rows. For the embeddings and the
-// head, the sample holds the row of every token in the text, since these rows account for most of
-// the change, and some other rows.
-func sampleOf(module string, rows int, text [][]int32) rowSample {
-	if model.IsInBlock(module) {
-		return blockSample(module, rows, SampleRows)
-	}
+// tokenSample returns the sample of embeddings or a head with the given number of rows. It holds
+// the row of every token in the text, since these rows account for most of the change, and some
+// other rows.
+func tokenSample(module string, rows int, text [][]int32) rowSample {
 	order := shuffled(module, rows)
 	counts := map[int]float64{}
 	for _, window := range text {

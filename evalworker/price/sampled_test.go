@@ -7,6 +7,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
 )
 
@@ -67,7 +68,10 @@ func TestSampleOf(t *testing.T) {
 		if module == "lm_head" {
 			text = text[:1]
 		}
-		s := sampleOf(module, rows, text)
+		s := blockSample(module, rows, SampleRows)
+		if !model.IsInBlock(module) {
+			s = tokenSample(module, rows, text)
+		}
 		sum := 0.0
 		for _, n := range s.counts {
 			sum += n

@@ -172,10 +172,13 @@ func BuildSamples(h *host.Host, r *rundir.Run, b *builder.Builder, squares map[s
 // rows returns the sample of a module of a checkpoint.
 func (s *Sampler) rows(dense model.Weights, module string) rowSample {
 	rows, _ := dense.Shape()
-	if methodOf(s.run).gradients && strings.Contains(module, "_exps.") {
+	switch gradients := methodOf(s.run).gradients; {
+	case !model.IsInBlock(module), gradients && module == model.PerLayerEmbedding:
+		return tokenSample(module, rows, s.text)
+	case gradients && strings.Contains(module, "_exps."):
 		return blockSample(module, rows, stackSamples*SampleRows)
 	}
-	return sampleOf(module, rows, s.text)
+	return blockSample(module, rows, SampleRows)
 }
 
 // changes prices levels of a module by a gradient: their rows in the sample, each as often as the

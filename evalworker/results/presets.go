@@ -65,12 +65,12 @@ type presetLevels struct {
 // levels cannot be had: the bank of a run that built all levels of its space at its beginning gets
 // no others.
 func presets(r *rundir.Run, c model.Config, sizes export.GGUFSizes) (list []presetLevels) {
-	mtp := c.MTP()
+	idle := c.Idle()
 	for _, p := range export.Presets(c) {
 		n := presetLevels{p.Name, map[string]search.Choice{}, sizes.Fixed}
 		for _, m := range c.Matrices() {
 			at := slices.IndexFunc(r.Space.Units, func(u search.Unit) bool { return u.Name == m.Name })
-			if at >= 0 && mtp[m.Name] { // as in the run's own files, or a preset could win by starving it
+			if at >= 0 && idle[m.Name] { // as in the run's own files, or a preset could win by starving it
 				l := r.Space.Units[at].Levels[0]
 				n.levels[m.Name], n.bytes = l, n.bytes+l.Bytes
 				continue

@@ -36,6 +36,8 @@ func AddPositions(s *rundir.Score, o evaluator.Outcome) {
 	for i, kl := range o.KL {
 		s.Positions.Add(kl, o.SameTop[i])
 	}
+	s.Positions.Choices += o.Routing.Choices
+	s.Positions.OtherChoices += o.Routing.Other
 }
 
 // Windows scores a candidate on windows. With kl it also measures the KL divergence from the

@@ -19,14 +19,14 @@ type Reads struct {
 // experts of a stack, only looks up embeddings that are not the head too, and does not reach a head for
 // multi-token prediction. Of a prompt only the last token passes the head.
 func matrixReads(c model.Config) map[string]device.Rate {
-	reads, mtp := map[string]device.Rate{}, c.MTP()
+	reads, idle := map[string]device.Rate{}, c.Idle()
 	for _, m := range c.Matrices() {
 		n := float64(m.Rows) * float64(m.Cols)
 		if isExperts(c, m) {
 			n = n * float64(c.Experts.Used) / float64(m.Count)
 		}
 		switch {
-		case mtp[m.Name]:
+		case idle[m.Name]:
 		case m.Name == c.HeadUnit():
 			reads[m.Name] = device.Rate{Decode: n}
 		case m.Block >= 0 && m.Block < c.Layers:

@@ -10,6 +10,12 @@ type sum struct {
 	Inputs
 	grams bool
 	sums  [][]float32
+	own   *sum // of each expert, where they share sums; else nil
+}
+
+// newSum returns the empty sums of a tensor for so many experts.
+func newSum(name string, cols, experts int, grams bool) *sum {
+	return &sum{Inputs: Inputs{Names: []string{name}, Cols: cols, Tokens: make([]int, experts)}, grams: grams, sums: make([][]float32, experts)}
 }
 
 // observe runs a window and adds the inputs of matrices to the sums.
@@ -40,11 +46,13 @@ func (s *Server) observe(a WatchArgs) error {
 		}
 		i := slices.IndexFunc(s.sums, func(g *sum) bool { return g.Names[0] == name })
 		if i < 0 {
-			experts := int(w.shape()[2])
-			if a.Grams { // one for each of a hundred experts would not fit into the memory
-				experts = 1
+			cols, experts := int(w.shape()[0]), int(w.shape()[2])
+			all := newSum(name, cols, experts, a.Grams)
+			if a.Grams && experts > 1 {
+				all = newSum(name, cols, 1, true)
+				all.own = newSum(name, cols, experts, slices.Contains(a.Own, name))
 			}
-			s.sums = append(s.sums, &sum{Inputs: Inputs{Names: []string{name}, Cols: int(w.shape()[0]), Tokens: make([]int, experts)}, grams: a.Grams, sums: make([][]float32, experts)})
+			s.sums = append(s.sums, all)
 			i = len(s.sums) - 1
 		}
 		first[x] = s.sums[i]
@@ -58,6 +66,11 @@ func (s *Server) observe(a WatchArgs) error {
 		}
 		if a.Grams {
 			s.sums[i].Peak = max(s.sums[i].Peak, peak(x))
+		}
+		if own := s.sums[i].own; own != nil {
+			if err := s.computer(x).add(x, routed(t, len(own.sums)), own); err != nil {
+				return true, err
+			}
 		}
 		return true, s.computer(x).add(x, routed(t, len(s.sums[i].sums)), s.sums[i])
 	})

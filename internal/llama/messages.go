@@ -114,6 +114,9 @@ type WatchArgs struct {
 	Window []int32
 	Names  []string // tensors
 	Grams  bool     // XᵀX; otherwise its diagonal alone
+	// With Grams, the experts of a stack share one sum, and each has a diagonal of its own beside
+	// it: for the tensors named here the whole XᵀX.
+	Own []string
 }
 
 // Inputs describe the sums of the inputs that some matrices share. Of a tensor of experts, each has
@@ -131,7 +134,8 @@ type Inputs struct {
 type SumsArgs struct {
 	Name     string // the first of its group
 	Expert   int
-	From, To int // rows of the Gram matrix; a diagonal is one row
+	Own      bool // of the sums beside the one that experts share: see WatchArgs
+	From, To int  // rows of the Gram matrix; a diagonal is one row
 }
 
 // ExpertsArgs measure what experts add to the output of their layers.

@@ -236,11 +236,16 @@ func (s *Server) Watch(a WatchArgs, out *[]Inputs) error {
 func (s *Server) Sums(a SumsArgs, out *Floats) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := slices.IndexFunc(s.sums, func(g *sum) bool { return g.Names[0] == a.Name })
-	if i < 0 || a.Expert < 0 || a.Expert >= len(s.sums[i].sums) || a.From < 0 || a.To < a.From || a.To*s.sums[i].Cols > len(s.sums[i].sums[a.Expert]) {
+	var of *sum
+	if i := slices.IndexFunc(s.sums, func(g *sum) bool { return g.Names[0] == a.Name }); i >= 0 {
+		if of = s.sums[i]; a.Own {
+			of = of.own
+		}
+	}
+	if of == nil || a.Expert < 0 || a.Expert >= len(of.sums) || a.From < 0 || a.To < a.From || a.To*of.Cols > len(of.sums[a.Expert]) {
 		return errors.New("there are no such sums for " + a.Name)
 	}
-	out.Data = bytesOf(s.sums[i].sums[a.Expert][a.From*s.sums[i].Cols : a.To*s.sums[i].Cols])
+	out.Data = bytesOf(of.sums[a.Expert][a.From*of.Cols : a.To*of.Cols])
 	return nil
 }
 

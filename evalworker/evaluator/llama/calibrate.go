@@ -11,9 +11,9 @@ import (
 	"github.com/paretopress/paretopress/model"
 )
 
-// Calibrate implements [evaluator.Evaluator]. The Gram matrix of a stack of experts is the sum over
-// all of them. Windows are run once for as many blocks as fit into the memory, or, with through, once
-// for each block.
+// Calibrate implements [evaluator.Evaluator]. The Sum of a stack of experts is the sum over all of
+// them. Windows are run once for as many blocks as fit into the memory, or, with through, once for
+// each block.
 func (m *Model) Calibrate(ctx context.Context, windows [][]int32, from, to int, visit func(block int, grams []evaluator.Gram) error, through func(block int) (model.Variant, error)) error {
 	if from < 0 || to > m.config.Layers+1 || from > to {
 		return fmt.Errorf("blocks [%d, %d) of a model that has %d and a head", from, to, m.config.Layers)
@@ -26,7 +26,7 @@ func (m *Model) Calibrate(ctx context.Context, windows [][]int32, from, to int, 
 		next := block + 1
 		if block >= from {
 			if through == nil {
-				next = m.together(block, to)
+				next = m.together(block, to, windows)
 			}
 			grams, err := m.grams(ctx, windows, block, next, changed)
 			if err != nil {
@@ -52,12 +52,15 @@ func (m *Model) Calibrate(ctx context.Context, windows [][]int32, from, to int, 
 
 // together returns the block up to which the Gram matrices of blocks fit into the memory, which is at
 // least one.
-func (m *Model) together(from, to int) int {
+func (m *Model) together(from, to int, windows [][]int32) int {
 	need := int64(0)
 	for b := from; b < to; b++ {
 		for _, unit := range m.config.Matrices() {
 			if unit.Block == b && unit.Input == unit.Name { // once for those that share their input
 				need += 4 * int64(unit.Cols) * int64(unit.Cols)
+				if m.hasOwnGrams(unit, windows) {
+					need += 4 * int64(unit.Count) * int64(unit.Cols) * int64(unit.Cols)
+				}
 			}
 		}
 		if need > m.load.Cache && b > from {
@@ -67,18 +70,29 @@ func (m *Model) together(from, to int) int {
 	return to
 }
 
+// hasOwnGrams reports whether a unit is a stack whose experts get Gram matrices of their own.
+func (m *Model) hasOwnGrams(unit model.Module, windows [][]int32) bool {
+	tokens := 0
+	for _, w := range windows {
+		tokens += len(w)
+	}
+	return unit.Count == m.config.Experts.Count && evaluator.HasOwnGrams(m.config.Experts, unit.Cols, tokens)
+}
+
 // grams returns the Gram matrices of the inputs of some blocks of a variant.
 func (m *Model) grams(ctx context.Context, windows [][]int32, from, to int, v model.Variant) (map[int][]evaluator.Gram, error) {
 	if err := m.apply(ctx, v); err != nil {
 		return nil, err
 	}
-	var tensors []string
+	a := llama.WatchArgs{Grams: true}
 	for _, unit := range m.config.Matrices() {
 		if unit.Block >= from && unit.Block < to {
-			tensors = append(tensors, unit.Tensor)
+			if a.Names = append(a.Names, unit.Tensor); m.hasOwnGrams(unit, windows) {
+				a.Own = append(a.Own, unit.Tensor)
+			}
 		}
 	}
-	found, err := m.watch(ctx, windows, tensors, true, nil)
+	found, err := m.watch(ctx, windows, a, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -86,25 +100,42 @@ func (m *Model) grams(ctx context.Context, windows [][]int32, from, to int, v mo
 	grams := map[int][]evaluator.Gram{}
 	for _, in := range found {
 		units := m.readers(in)
-		g := evaluator.Gram{Modules: names(units), Cols: in.Cols, Sum: make([]float32, in.Cols*in.Cols), Experts: in.Reads, Peak: in.Peak}
-		if len(in.Tokens) > 1 && slices.Contains(m.config.ExpertOutputs(), units[0]) {
-			g.Experts = in.Tokens
-			for range in.Tokens {
-				g.ByExpert = append(g.ByExpert, make([]float32, in.Cols))
-			}
+		g := evaluator.Gram{Modules: names(units), Cols: in.Cols, Tokens: in.Tokens[0], Experts: in.Reads, Peak: in.Peak}
+		if g.Sum, err = m.sums(ctx, llama.SumsArgs{Name: in.Names[0]}, in.Cols, in.Cols); err != nil {
+			return nil, err
 		}
-		for expert, n := range in.Tokens {
-			if n == 0 {
-				continue
-			}
-			g.Tokens += n
-			if err := m.addSums(ctx, in, expert, in.Cols, g.Sum, g.ByExpert); err != nil {
+		if len(in.Reads) == m.config.Experts.Count {
+			if err := m.expertSums(ctx, &g, in.Names[0], slices.Contains(a.Own, in.Names[0])); err != nil {
 				return nil, err
 			}
 		}
 		grams[units[0].Block] = append(grams[units[0].Block], g)
 	}
 	return grams, nil
+}
+
+// expertSums adds the sums of each expert to the Gram of a stack. whole says whether they are Gram
+// matrices or their diagonals.
+func (m *Model) expertSums(ctx context.Context, g *evaluator.Gram, tensor string, whole bool) error {
+	rows := 1
+	if whole {
+		rows = g.Cols
+	}
+	for expert := range g.Experts {
+		sums, err := m.sums(ctx, llama.SumsArgs{Name: tensor, Expert: expert, Own: true}, rows, g.Cols)
+		if err != nil {
+			return err
+		}
+		diagonal := sums
+		if whole {
+			g.Own, diagonal = append(g.Own, sums), make([]float32, g.Cols)
+			for j := range diagonal {
+				diagonal[j] = sums[j*g.Cols+j]
+			}
+		}
+		g.ByExpert = append(g.ByExpert, diagonal)
+	}
+	return nil
 }
 
 // readers returns the units that share inputs, in forward order.
@@ -125,13 +156,13 @@ func names(units []model.Module) (all []string) {
 }
 
 // watch runs windows and has the child sum over the inputs of tensors.
-func (m *Model) watch(ctx context.Context, windows [][]int32, tensors []string, grams bool, progress func(done int)) (found []llama.Inputs, err error) {
-	if len(tensors) == 0 {
+func (m *Model) watch(ctx context.Context, windows [][]int32, a llama.WatchArgs, progress func(done int)) (found []llama.Inputs, err error) {
+	if len(a.Names) == 0 {
 		return nil, nil
 	}
 	for i, w := range windows {
-		found = nil
-		if err := m.child.Call(ctx, llama.MethodWatch, llama.WatchArgs{Window: w, Names: tensors, Grams: grams}, &found); err != nil {
+		found, a.Window = nil, w
+		if err := m.child.Call(ctx, llama.MethodWatch, a, &found); err != nil {
 			return nil, err
 		}
 		if progress != nil {
@@ -146,24 +177,18 @@ func (m *Model) forget(ctx context.Context) {
 	_ = m.child.Call(ctx, llama.MethodWatch, llama.WatchArgs{}, new([]llama.Inputs)) // a dead child has none
 }
 
-// addSums adds rows of the sums of an expert to sum. Unless diagonals is nil, it writes their
-// diagonal to the expert's list there.
-func (m *Model) addSums(ctx context.Context, in llama.Inputs, expert, rows int, sum []float32, diagonals [][]float32) error {
-	atOnce := max(1, writtenAtOnce/in.Cols)
-	for r := 0; r < rows; r += atOnce {
-		a := llama.SumsArgs{Name: in.Names[0], Expert: expert, From: r, To: min(rows, r+atOnce)}
+// sums fetches rows of the child's sums.
+func (m *Model) sums(ctx context.Context, a llama.SumsArgs, rows, cols int) ([]float32, error) {
+	all, atOnce := make([]float32, rows*cols), max(1, writtenAtOnce/cols)
+	for a.From = 0; a.From < rows; a.From = a.To {
+		a.To = min(rows, a.From+atOnce)
 		var part llama.Floats
 		if err := m.child.Call(ctx, llama.MethodSums, a, &part); err != nil {
-			return err
+			return nil, err
 		}
-		for i, x := range part.Values() {
-			sum[r*in.Cols+i] += x
-			if row := r + i/in.Cols; diagonals != nil && row == i%in.Cols {
-				diagonals[expert][row] = x
-			}
-		}
+		copy(all[a.From*cols:], part.Values())
 	}
-	return nil
+	return all, nil
 }
 
 // Moments implements [evaluator.Observer].
@@ -178,7 +203,7 @@ func (m *Model) Moments(ctx context.Context, windows [][]int32, progress func(do
 	for _, unit := range m.units {
 		tensors = append(tensors, unit.Tensor)
 	}
-	found, err := m.watch(ctx, windows, tensors, false, progress)
+	found, err := m.watch(ctx, windows, llama.WatchArgs{Names: tensors}, progress)
 	if err != nil {
 		return nil, err
 	}
@@ -187,11 +212,7 @@ func (m *Model) Moments(ctx context.Context, windows [][]int32, progress func(do
 	for _, in := range found {
 		x := evaluator.Moments{Modules: names(m.readers(in)), Tokens: in.Tokens, Squares: make([][]float32, len(in.Tokens))}
 		for expert := range in.Tokens {
-			x.Squares[expert] = make([]float32, in.Cols)
-			if in.Tokens[expert] == 0 {
-				continue
-			}
-			if err := m.addSums(ctx, in, expert, 1, x.Squares[expert], nil); err != nil {
+			if x.Squares[expert], err = m.sums(ctx, llama.SumsArgs{Name: in.Names[0], Expert: expert}, 1, in.Cols); err != nil {
 				return nil, err
 			}
 		}

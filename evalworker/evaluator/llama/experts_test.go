@@ -9,9 +9,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/llama/llamatest"
+	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/model/gguf"
 )
@@ -144,4 +147,33 @@ func scaled(t *testing.T, path string, by float32) string {
 		t.Fatal(err)
 	}
 	return path
+}
+
+// TestInputsByExpert compares what each expert has read with the engine's sums, on a text that
+// gives the experts Gram matrices of their own and on one that is too short for that.
+func TestInputsByExpert(t *testing.T) {
+	p, dir := pool(t), modeltest.ConvertedFamilies()["qwen3_moe"].Folder(t)
+	for _, windows := range [][][]int32{text(20), text(200, 100)} {
+		var got [2][]evaluator.Gram
+		for i, name := range []string{evaluator.Engine, Name} {
+			s, err := p.Acquire(t.Context(), evaluator.Key{Ref: dir, Evaluator: name})
+			require.NoError(t, err)
+			require.NoError(t, s.Calibrate(t.Context(), windows, 0, 1, func(_ int, grams []evaluator.Gram) error {
+				got[i] = slices.DeleteFunc(grams, func(g evaluator.Gram) bool { return g.ByExpert == nil })
+				return nil
+			}, nil))
+			p.Release(s)
+		}
+		require.Len(t, got[1], 2)
+		for i, want := range got[0] {
+			g := got[1][i]
+			require.Equal(t, len(windows) > 1, want.Own != nil)
+			require.Len(t, g.Own, len(want.Own))
+			require.InDeltaSlice(t, want.Experts, g.Experts, 1) // a near tie may go either way
+			theirs := slices.Concat(g.ByExpert, g.Own)
+			for e, sums := range slices.Concat(want.ByExpert, want.Own) {
+				require.InDeltaSlice(t, sums, theirs[e], 0.05*float64(slices.Max(sums)))
+			}
+		}
+	}
 }

@@ -69,13 +69,13 @@ func (m *Model) contents(v model.Variant) (map[string]content, error) {
 	if _, err := m.config.Narrowed(v); err != nil {
 		return nil, err
 	}
-	out, mtp := map[string]content{}, m.config.MTP()
+	out, idle := map[string]content{}, m.config.Idle()
 	for _, name := range slices.Sorted(maps.Keys(v)) {
 		l := v[name]
 		if name == model.CacheKeys || name == model.CacheValues {
 			continue // see [Model.keep]
 		}
-		if mtp[name] { // no score depends on it
+		if idle[name] { // no score depends on it
 			continue
 		}
 		if l.Inputs != nil {
