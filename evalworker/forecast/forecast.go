@@ -90,15 +90,12 @@ func Measure(ctx context.Context, h *host.Host, job jobs.Run) (Forecast, error) 
 	}
 	// A file is compared with what it was written from.
 	out.Levels += time.Duration(2*score.CheckWindows*len(job.Files())) * each
-	out.Search = time.Duration(min(float64(job.Budget)/float64(job.SeqLen)*float64(each), float64(1<<62)))
-	if job.Time > 0 {
-		out.Search = min(out.Search, job.Time)
-	}
+	var searched int64
+	out.Search, searched = searchTime(job, each)
 	models := 2*results.FrontFinalists + mostLevels(r) // with uniform baselines
 	if job.Target != "" {
 		models = 4*results.TargetFinalists + results.RandomBaselines
 	}
-	searched := min(job.Budget, int64(float64(out.Search)/float64(max(each, 1))*float64(job.SeqLen)))
 	share := results.TokenBudget(job, r.Space, o.Split.Calibration.Len(), searched/4) / int64(job.SeqLen) // most searches end early
 	windows := o.Split.HeldOut.Len()
 	if r.Prepared.OnDemand() { // the levels of baselines are built for them
@@ -107,6 +104,16 @@ func Measure(ctx context.Context, h *host.Host, job jobs.Run) (Forecast, error) 
 	out.HeldOut = time.Duration(min(int64(models*windows), share)) * each
 	out.Disk, out.DiskMost = t.bytes, t.most
 	return out, nil
+}
+
+// searchTime returns how long a search takes at most and how many tokens it scores, given the time
+// to score a window.
+func searchTime(job jobs.Run, each time.Duration) (took time.Duration, tokens int64) {
+	took = time.Duration(min(float64(job.Budget)/float64(job.SeqLen)*float64(each), float64(1<<62)))
+	if job.Time > 0 {
+		took = min(took, job.Time)
+	}
+	return took, min(job.Budget, int64(float64(took)/float64(max(each, 1))*float64(job.SeqLen)))
 }
 
 // mostLevels returns the greatest number of levels that a unit of a run has.

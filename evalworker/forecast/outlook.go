@@ -2,12 +2,16 @@ package forecast
 
 import (
 	"cmp"
+	"runtime"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/paretopress/paretopress/evalworker/builder"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/evalworker/price"
+	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -27,6 +31,7 @@ const (
 	feedbackOps    = 3                            // for each weight and column: error feedback, and a pass of descent
 	feedbackSpeed  = 0.75                         // relative to the speed of products
 	scaleTime      = 250e-9                       // seconds to choose the scale of a weight
+	briefScaleTime = 150e-9                       // likewise, of an expert, and to decode it for each batch
 )
 
 // What the process holds, for [Ahead].
@@ -46,6 +51,7 @@ const (
 type Outlook struct {
 	Text   time.Duration // for the model to write a text
 	Levels time.Duration // from then on; 0: not known
+	Token  time.Duration // to score a candidate on a token; 0: not known
 	Inputs int64         // bytes on disk for statistics of the inputs, which are left out where there is no room
 	Files  int64         // bytes on disk for levels and files
 	Memory int64         // bytes of the process, without caches and the mapped model
@@ -90,23 +96,34 @@ func WorkOf(job jobs.Run, c model.Config) Work {
 // levels from gradients and to build the levels of the first file.
 func Ahead(c model.Config, w Work) Outlook {
 	c, _ = c.Structure()
-	var weights, products, squares, cubes float64 // sums over matrices and distinct inputs
-	input := func(cols int) {
+	var weights, experts, products, squares, cubes float64 // sums over matrices and distinct inputs
+	input := func(cols, summed, factored int) {
 		n := float64(cols)
-		squares, cubes = squares+n*n, cubes+n*n*n
+		squares, cubes = squares+float64(summed)*n*n, cubes+float64(factored)*n*n*n
 	}
 	for _, m := range c.Modules() {
 		weights += float64(c.ActiveWeights(m))
-		if m.Count > 1 && m.Last() { // rounded without feedback
+		stack := m.Count > 1
+		if stack {
+			experts += float64(m.Rows) * float64(m.Cols)
+		}
+		own := stack && evaluator.HasOwnGrams(c.Experts, m.Cols, int(w.Tokens))
+		if stack && m.Last() && !own { // rounded without feedback
 			continue
 		}
-		products += float64(m.Rows) * float64(m.Cols) * float64(m.Cols)
-		if builder.ReadsFirst(m) {
-			input(m.Cols)
+		feedback := float64(m.Rows) * float64(m.Cols) * float64(m.Cols)
+		if stack && !own { // without descent
+			feedback /= feedbackOps
+		}
+		products += feedback
+		if own && builder.ReadsFirst(m) {
+			input(m.Cols, c.Experts.Used, m.Count)
+		} else if builder.ReadsFirst(m) {
+			input(m.Cols, 1, 1)
 		}
 	}
-	input(c.Hidden) // of the head
-	out := Outlook{Inputs: builder.InputBytes(level.LatestEdition, c), Files: 2 * w.Size, Memory: memoryAhead(c, w.Tokens)}
+	input(c.Hidden, 1, 1) // of the head
+	out := Outlook{Inputs: builder.InputBytes(level.LatestEdition, c) + builder.ExpertInputBytes(c, int(w.Tokens)), Files: 2 * w.Size, Memory: memoryAhead(c, w.Tokens)}
 	if w.Speed <= 0 {
 		return out
 	}
@@ -117,8 +134,23 @@ func Ahead(c model.Config, w Work) Outlook {
 	out.Text = took(2*(weights+head)*float64(w.Writes), 0)
 	text := 2*weights*tokens + squares*tokens + (weights+head)*(6*gradientTokens+2*checkTokens)
 	rounding := factorings*cubes/3/factorSpeed + feedbackOps*(products+head*float64(c.Hidden))/feedbackSpeed
-	out.Levels = took(text+rounding, scaleTime*float64(c.Parameters()))
+	out.Levels = took(text+rounding, scaleTime*(float64(c.Parameters())-experts)+briefScaleTime*experts)
+	out.Token = took(2*(weights+2*head), 0)
 	return out
+}
+
+// Forecast returns the outlook of a job that searches a space, as if its bank were empty.
+func (o Outlook) Forecast(job jobs.Run, s *search.Space) Forecast {
+	f := Forecast{Text: o.Text, Levels: o.Levels, Disk: o.Inputs + o.Files, DiskMost: o.Inputs + o.Files/2}
+	for _, u := range s.Units {
+		for _, l := range u.Levels {
+			f.DiskMost += l.Bytes
+		}
+	}
+	var searched int64
+	f.Search, searched = searchTime(job, o.Token*time.Duration(job.SeqLen))
+	f.HeldOut = o.Token * time.Duration(results.TokenBudget(job, s, int(job.CalibrationTokens)/job.SeqLen, searched/4))
+	return f
 }
 
 // memoryAhead estimates the memory in bytes of a process that calibrates on so many tokens, prices
@@ -130,6 +162,9 @@ func memoryAhead(c model.Config, tokens int64) int64 {
 		cols := float64(m.Cols)
 		if m.Count > 1 { // experts are decoded one by one, but their levels are held together
 			weights[m.Block] += float64(m.Rows) * cols * 2 * usualBits / 32
+			if builder.ReadsFirst(m) && evaluator.HasOwnGrams(c.Experts, m.Cols, int(tokens)) {
+				grams[m.Block] += float64(m.Count) * cols * cols * (1 + factorCopies)
+			}
 			continue
 		}
 		weights[m.Block] += float64(m.Rows) * cols
@@ -146,9 +181,20 @@ func memoryAhead(c model.Config, tokens int64) int64 {
 	return programBytes + max(int64(calibration), evaluator.GradientBytes(c, gradientTokens/2)) // in two batches
 }
 
-// ProductSpeed measures how many operations a thread does in a second when it multiplies matrices
-// in float32, in a fifth of a second.
+// ProductSpeed measures how many operations a thread does in a second when all threads multiply
+// matrices in float32, in a fifth of a second. Two threads of one core do little more than one.
 func ProductSpeed() float64 {
+	speeds := make([]float64, runtime.GOMAXPROCS(0))
+	var all sync.WaitGroup
+	for i := range speeds {
+		all.Go(func() { speeds[i] = threadSpeed() })
+	}
+	all.Wait()
+	return slices.Max(speeds)
+}
+
+// threadSpeed is ProductSpeed for the calling thread.
+func threadSpeed() float64 {
 	const rows, n, stride, long = 128, 1024, 1040, 200 * time.Millisecond
 	w := kernel.NewPanels(n, n)
 	a, c := make([]float32, rows*stride), make([]float32, rows*stride)
@@ -158,15 +204,14 @@ func ProductSpeed() float64 {
 	for i := range w.Data {
 		w.Data[i] = 1
 	}
-	best := time.Duration(0) // other work of the machine only ever adds to it
-	for began := time.Now(); best == 0 || time.Since(began) < long; {
+	var times []time.Duration
+	for began := time.Now(); times == nil || time.Since(began) < long; {
 		first := time.Now()
 		kernel.MatMul(c, stride, a, stride, rows, w, 0, w.Panels(), false)
-		if took := max(time.Since(first), 1); best == 0 || took < best {
-			best = took
-		}
+		times = append(times, max(time.Since(first), 1))
 	}
-	return 2 * rows * n * n / best.Seconds()
+	slices.Sort(times) // the median leaves out other work, and the moments when a thread was alone
+	return 2 * rows * n * n / times[len(times)/2].Seconds()
 }
 
 // PresetAhead estimates the size of the GGUF file that a preset of llama.cpp makes of a model, from

@@ -72,9 +72,9 @@ func (s speeds) blocks(f func(model.Variant) error) (time.Duration, error) {
 	}
 	n := min(c.Layers, 1+2*c.Vocab*c.Hidden*c.Layers/max(weights, 1))
 	none, some := s.none(), s.none()
-	for block := range n {
-		for _, sub := range model.Subs {
-			delete(some, c.SubBlock(block, sub))
+	for _, br := range c.Branches() {
+		if br.Block < n {
+			delete(some, br.Name)
 		}
 	}
 	var times [2]time.Duration
@@ -178,6 +178,7 @@ func (w width) row(s speeds, of levelWidth) (time.Duration, error) {
 	if of.level.Fits(w.rows, w.gram.Cols) != nil {
 		return 0, nil
 	}
+	w.factor.Brief, w.factor.SweepOnly = of.brief, of.sweepOnly
 	t, err := took(func() error {
 		return evaluator.Parallel(s.ctx, s.slot.Threads, s.slot.Threads, func(int) error {
 			_, err := of.level.Build(slices.Clone(w.weights), w.rows, w.gram.Cols, w.factor)

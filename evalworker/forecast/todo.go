@@ -32,6 +32,8 @@ type todo struct {
 type levelWidth struct {
 	level level.Level
 	cols  int
+	// Of experts: see [level.Factor].
+	brief, sweepOnly bool
 }
 
 // todoOf returns what is left to do for a run that has no folder yet. need has the levels that may
@@ -185,14 +187,11 @@ func (p *planner) price(samples *price.Sampler) (priced bool, err error) {
 // build adds a round in which some levels are built: all of their rows, or the sampled ones.
 func (p *planner) build(levels map[string][]level.Level, samples *price.Sampler) error {
 	c, _ := p.slot.Config().Structure()
-	inputs, first := map[string]string{}, "" // the first module that reads the input of each; none: embeddings and head
+	modules := map[string]model.Module{} // without embeddings and head
 	for _, m := range c.Modules() {
-		if builder.ReadsFirst(m) {
-			first = m.Name
-		}
-		inputs[m.Name] = first
+		modules[m.Name] = m
 	}
-	factored, pass, outputs := map[inputOrder]bool{}, false, c.ExpertOutputs()
+	factored, pass := map[inputOrder]bool{}, false
 	for module, all := range levels {
 		dense, err := model.Dense(p.slot.Checkpoint, module)
 		if err != nil {
@@ -202,20 +201,24 @@ func (p *planner) build(levels map[string][]level.Level, samples *price.Sampler)
 		if samples != nil && len(all) > 0 {
 			rows = samples.RowCount(dense, module)
 		}
-		byExpert := p.run.Prepared.Experts != "" && slices.ContainsFunc(outputs, func(m model.Module) bool { return m.Name == module })
+		stack := p.run.Prepared.Experts != "" && modules[module].Count > 1
+		own := stack && evaluator.HasOwnGrams(c.Experts, cols, p.tokens())
+		plain := stack && modules[module].Last() && !own
 		for _, l := range all {
-			if byExpert {
+			if plain {
 				l = builder.WithoutFeedback(l)
 			}
-			p.rows[levelWidth{l, cols}] += rows
+			p.rows[levelWidth{l, cols, stack, stack && !own}] += rows
 			p.bytes += l.Bytes(rows, cols)
 			pass = pass || !p.stored[min(p.run.BlockOf(module), c.Layers)]
-			if !l.Calibrated() || byExpert || p.run.Prepared.Imatrix != "" {
+			if !l.Calibrated() || plain || p.run.Prepared.Imatrix != "" {
 				continue
 			}
-			if o := (inputOrder{inputs[module], l.OrdersInputs()}); !factored[o] {
+			if o := (inputOrder{modules[module].Input, l.OrdersInputs()}); !factored[o] {
 				factored[o] = true
-				p.factors[cols]++
+				if p.factors[cols]++; own {
+					p.factors[cols] += c.Experts.Count - 1
+				}
 			}
 		}
 	}
@@ -224,13 +227,16 @@ func (p *planner) build(levels map[string][]level.Level, samples *price.Sampler)
 	}
 	p.passes++
 	if p.keep {
-		p.bytes += builder.InputBytes(p.run.Prepared.Edition(), c)
+		p.bytes += builder.InputBytes(p.run.Prepared.Edition(), c) + builder.ExpertInputBytes(c, p.tokens())
 		for i := range p.stored {
 			p.stored[i] = true
 		}
 	}
 	return nil
 }
+
+// tokens returns the number of tokens that the run calibrates on.
+func (p *planner) tokens() int { return p.run.Text.Calibration.Len() * p.run.Prepared.SeqLen }
 
 // inputOrder is an input of modules with an order of its columns: sorted by size, or as stored.
 type inputOrder struct {

@@ -175,6 +175,6 @@ func (s *session) dryRunAhead(p plan, force bool) error {
 	if unfit != "" {
 		s.printf("# unfit   %s\n", unfit)
 	}
-	s.printf("# note    estimated from the shapes of the model; once its weights are here, --dry-run measures how long the run takes\n")
+	s.printf("# note    estimated from the shapes of the model; once its weights are here, the run measures how long it takes\n")
 	return nil
 }

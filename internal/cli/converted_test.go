@@ -3,6 +3,7 @@ package cli
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -62,4 +63,17 @@ func TestPublishConverted(t *testing.T) {
 	readme, err := os.ReadFile(filepath.Join(out, "README.md"))
 	require.NoError(t, err)
 	require.Contains(t, string(readme), " --mmproj "+filepath.Base(files[0]))
+}
+
+// TestEvalReroutes checks that eval says how often a rounded mixture chooses other experts.
+func TestEvalReroutes(t *testing.T) {
+	t.Parallel()
+	env, dir := dataEnv(t), t.TempDir()
+	config, text := filepath.Join(dir, "levels"), filepath.Join(dir, "text")
+	require.NoError(t, os.WriteFile(config, []byte("blk.0.attn_v.weight: q4_0\nblk.0.attn_output.weight: q4_0\n"), 0o644))
+	require.NoError(t, os.WriteFile(text, []byte(strings.Repeat("The quick brown fox jumps over 13 lazy dogs. ", 30)), 0o644))
+	args := []string{"eval", "--model", modeltest.ConvertedFamilies()["gemma4_moe"].Folder(t), "--config", config, "--text", text, "--seq-len", "128"}
+	share, _ := object(t, env, args...)["rerouted"].(float64)
+	require.True(t, share > 0 && share < 0.5, share)
+	require.Contains(t, call(t, env, args...).out, "a block chooses other experts for")
 }

@@ -17,6 +17,10 @@ import (
 	"github.com/paretopress/paretopress/space"
 )
 
+// measuredParameters is the size of the largest model that a dry run reads and times. Beyond it
+// that takes more than some seconds, and the shapes say as much.
+const measuredParameters = 500e6
+
 // dryRun prints the job and its cost.
 func (s *session) dryRun(ctx context.Context, p plan, quick, force bool) error {
 	ck, err := s.openAny(ctx, p.job.Model)
@@ -36,7 +40,14 @@ func (s *session) dryRun(ctx context.Context, p plan, quick, force bool) error {
 	if err != nil {
 		return err
 	}
-	if cost.Forecast, err = s.forecast(ctx, p.job); err != nil {
+	var shapes forecast.Outlook
+	if c := ck.Config(); c.Parameters() > measuredParameters && evaluator.InEngine(c) && p.job.Evaluator != jobs.EvaluatorLlama {
+		shapes = s.outlook(p.job, c)
+	}
+	if shapes.Levels > 0 {
+		cost.Forecast = shapes.Forecast(p.job, p.space)
+		on.note("note    estimated from the shapes of the model, with %s of memory, as if no other size had been made; the run itself begins by measuring", megabytes(shapes.Memory))
+	} else if cost.Forecast, err = s.forecast(ctx, p.job); err != nil {
 		return err
 	}
 	cost.BankBytes, cost.Seconds = cost.Forecast.Disk, secondsOf(cost.Forecast)

@@ -168,7 +168,11 @@ func (s *session) eval(ctx context.Context, in score.Input, shorten bool) error 
 
 // perToken formats a comparison with the dense model at single positions.
 func perToken(p objective.PerToken) string {
-	return fmt.Sprintf("median %s, 99 %% below %s, 99.9 %% below %s; the most likely token is the same at %.1f %% of positions", small(p.Median), small(p.P99), small(p.P999), 100*p.SameTop)
+	text := fmt.Sprintf("median %s, 99 %% below %s, 99.9 %% below %s; the most likely token is the same at %.1f %% of positions", small(p.Median), small(p.P99), small(p.P999), 100*p.SameTop)
+	if p.Rerouted > 0 {
+		text += fmt.Sprintf("; a block chooses other experts for %.1f %% of tokens", 100*p.Rerouted)
+	}
+	return text
 }
 
 // atChance warns that a task is too hard for the dense model.

@@ -26,6 +26,9 @@ func checkSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on 
 		}()
 	}
 	on.noteKept(ck.Config(), searched, quantized(ck))
+	if c := ck.Config(); c.Listed() && job.Deployable == "" {
+		on.note("note    no file of architecture %s holds the levels of --space %s, so this run only measures them; --size makes a GGUF file", c.Arch, job.Space)
+	}
 	largest := searched.Bytes(make(search.Candidate, len(searched.Units)))
 	if job.Memory != "" {
 		on.files = largest
