@@ -1,8 +1,9 @@
-// Command largemodel writes a Hugging Face folder with a Llama model of random weights, by default
-// of the shape of a 7B model (13.5 GB in bfloat16). `make large` uses it to check that models
+// Command largemodel writes a Hugging Face folder with a model of random weights, by default a
+// Llama of the shape of a 7B model (13.5 GB in bfloat16). `make large` uses it to check that models
 // larger than memory can be evaluated.
 //
 //	go run ./bench/largemodel -out /tmp/7b [-layers 32] [-hidden 4096] [-ffn 11008] [-heads 32] [-kv-heads 32] [-vocab 32000]
+//	go run ./bench/largemodel -out /tmp/35b -like qwen3.6-35b-a3b [-layers 32] [-vocab 32000]
 package main
 
 import (
@@ -16,18 +17,26 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/modeltest"
 )
 
-// model is the shape of a model; the width of a head is hidden/heads.
-type model struct{ layers, hidden, ffn, heads, kvHeads, vocab int }
+// model is the shape of a model. In a Llama, the width of a head is hidden/heads.
+type model struct {
+	layers, hidden, ffn, heads, kvHeads, vocab int
 
-// tensor is a matrix or, with cols 0, a vector of ones.
-type tensor struct {
-	name       string
-	rows, cols int
+	valueHeads int // of the delta nets of Qwen3.5; 0: a Llama
+	experts    int // each with ffn channels, like the shared one; 0: a dense MLP
 }
+
+// tensor is a vector of ones, a matrix or a stack of matrices.
+type tensor struct {
+	name  string
+	shape []int
+}
+
+func of(name string, shape ...int) tensor { return tensor{name, shape} }
 
 func main() {
 	log.SetFlags(0)
@@ -39,7 +48,14 @@ func main() {
 	flag.IntVar(&m.heads, "heads", 32, "")
 	flag.IntVar(&m.kvHeads, "kv-heads", 32, "")
 	flag.IntVar(&m.vocab, "vocab", 32000, "at least 256")
+	like := flag.String("like", "", "take the blocks of qwen3.6-35b-a3b or qwen3.8-27b")
 	flag.Parse()
+	if blocks, ok := qwens[*like]; ok {
+		blocks.layers, blocks.vocab = m.layers, m.vocab
+		m = blocks
+	} else if *like != "" {
+		log.Fatalf("largemodel: -like %s is not known", *like)
+	}
 	if *out == "" {
 		log.Fatal("largemodel: -out names no folder")
 	}
@@ -60,7 +76,7 @@ func (m model) write(dir string) error {
 		name := fmt.Sprintf("model-%05d-of-%05d.safetensors", l+1, m.layers+1)
 		tensors := m.layer(l)
 		if l == m.layers {
-			tensors = []tensor{{"lm_head.weight", m.vocab, m.hidden}, {"model.embed_tokens.weight", m.vocab, m.hidden}, {"model.norm.weight", m.hidden, 0}}
+			tensors = []tensor{of("lm_head.weight", m.vocab, m.hidden), of("model.embed_tokens.weight", m.vocab, m.hidden), of("model.norm.weight", m.hidden)}
 		}
 		for _, t := range tensors {
 			index[t.name] = name
@@ -84,6 +100,9 @@ func (m model) write(dir string) error {
 
 // configJSON returns the config.json.
 func (m model) configJSON() []byte {
+	if m.valueHeads > 0 {
+		return m.qwenJSON()
+	}
 	c := modeltest.Model{
 		Arch: "llama", Layers: m.layers, Hidden: m.hidden, Heads: m.heads, KVHeads: m.kvHeads, HeadDim: m.hidden / m.heads, FFN: m.ffn, Vocab: m.vocab,
 		NormEps: 1e-5, Theta: 10000, Positions: 4096, BF16: true,
@@ -93,22 +112,32 @@ func (m model) configJSON() []byte {
 
 func (m model) layer(l int) []tensor {
 	p := fmt.Sprintf("model.layers.%d.", l)
-	kv := m.hidden / m.heads * m.kvHeads
+	all := []tensor{of(p+"input_layernorm.weight", m.hidden), of(p+"post_attention_layernorm.weight", m.hidden)}
+	if m.valueHeads > 0 {
+		return append(all, m.qwenLayer(p, l)...)
+	}
+	return slices.Concat(all, m.attention(p, m.hidden/m.heads, 1), m.mlp(p+"mlp."))
+}
+
+// attention returns the matrices of attention. q_proj has so many times the width of its heads.
+func (m model) attention(p string, headDim, times int) []tensor {
+	q, kv := m.heads*headDim, m.kvHeads*headDim
 	return []tensor{
-		{p + "input_layernorm.weight", m.hidden, 0}, {p + "post_attention_layernorm.weight", m.hidden, 0},
-		{p + "self_attn.q_proj.weight", m.hidden, m.hidden}, {p + "self_attn.k_proj.weight", kv, m.hidden},
-		{p + "self_attn.v_proj.weight", kv, m.hidden}, {p + "self_attn.o_proj.weight", m.hidden, m.hidden},
-		{p + "mlp.gate_proj.weight", m.ffn, m.hidden}, {p + "mlp.up_proj.weight", m.ffn, m.hidden}, {p + "mlp.down_proj.weight", m.hidden, m.ffn},
+		of(p+"self_attn.q_proj.weight", times*q, m.hidden), of(p+"self_attn.k_proj.weight", kv, m.hidden),
+		of(p+"self_attn.v_proj.weight", kv, m.hidden), of(p+"self_attn.o_proj.weight", m.hidden, q),
 	}
 }
 
-func (t tensor) bytes() int64 { return 2 * int64(t.rows) * int64(max(t.cols, 1)) }
+func (m model) mlp(p string) []tensor {
+	return []tensor{of(p+"gate_proj.weight", m.ffn, m.hidden), of(p+"up_proj.weight", m.ffn, m.hidden), of(p+"down_proj.weight", m.hidden, m.ffn)}
+}
 
-func (t tensor) shape() []int {
-	if t.cols == 0 {
-		return []int{t.rows}
+func (t tensor) bytes() int64 {
+	n := int64(2)
+	for _, d := range t.shape {
+		n *= int64(d)
 	}
-	return []int{t.rows, t.cols}
+	return n
 }
 
 // writeShard writes a safetensors file. Weights have a standard deviation of 1/√cols.
@@ -116,7 +145,7 @@ func writeShard(path string, tensors []tensor, seed uint64) error {
 	header := map[string]any{}
 	var at int64
 	for _, t := range tensors {
-		header[t.name] = map[string]any{"dtype": "BF16", "shape": t.shape(), "data_offsets": []int64{at, at + t.bytes()}}
+		header[t.name] = map[string]any{"dtype": "BF16", "shape": t.shape, "data_offsets": []int64{at, at + t.bytes()}}
 		at += t.bytes()
 	}
 	head, err := json.Marshal(header)
@@ -133,12 +162,12 @@ func writeShard(path string, tensors []tensor, seed uint64) error {
 	w.Write(head)
 	rng := rand.New(rand.NewPCG(seed, 7))
 	for _, t := range tensors {
-		deviation := 1 / math.Sqrt(float64(max(t.cols, 1)))
-		row := make([]byte, 2*max(t.cols, 1))
-		for range t.rows {
+		cols := t.shape[len(t.shape)-1]
+		deviation, row := 1/math.Sqrt(float64(cols)), make([]byte, 2*cols)
+		for range t.bytes() / int64(len(row)) {
 			for j := 0; j < len(row); j += 2 {
 				x := float32(1)
-				if t.cols > 0 {
+				if len(t.shape) > 1 {
 					// The sum of four uniform numbers is close enough to normal, and fast to
 					// compute.
 					u := rng.Uint64()
