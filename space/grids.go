@@ -82,6 +82,21 @@ func findGrids(ck *model.Checkpoint, job jobs.Run, sizes Sizes) (map[string]sear
 	return found, nil
 }
 
+// storedInMXFP4 returns the level that copies each matrix which a listed model stores in MXFP4, as
+// mixtures that were trained in that type do. Any other type of its size would round it again.
+func storedInMXFP4(ck *model.Checkpoint, job jobs.Run, sizes Sizes) map[string]search.Choice {
+	kept := map[string]search.Choice{}
+	if sizes.GGUF == nil || !ck.Config().Listed() || !slices.Contains(job.Types, packed.MXFP4.String()) {
+		return kept
+	}
+	for _, m := range ck.Config().Matrices() {
+		if t, err := ck.Tensor(m.Name); err == nil && t.Type == "MXFP4" {
+			kept[m.Name] = search.Choice{Name: search.LevelDense, Bytes: sizes.GGUF.Assigned(m.Name)}
+		}
+	}
+	return kept
+}
+
 // bytesAt returns the size of some modules at a level in the runtime's file. ok is false if the
 // file cannot have the level.
 func (s Sizes) bytesAt(modules []model.Module, l level.Level) (sum int64, ok bool) {

@@ -170,6 +170,22 @@ func TestGridsOfQuantizedFiles(t *testing.T) {
 	}
 }
 
+// TestMXFP4IsKept checks that copying such a matrix takes the place of all types of its size or
+// more, except in a run that began without that level.
+func TestMXFP4IsKept(t *testing.T) {
+	ck, job := rounded(t, openGGUF(t, modeltest.KnownMixture()), "mxfp4"), jobs.Run{Deployable: jobs.DeployableGGUF}
+	s, earlier := spaces(t, ck, job)
+	for _, u := range s.Units {
+		if u.Levels[0].Name != search.LevelDense || u.Levels[0].Bytes > u.Params*17/32+32 || len(u.Levels) > 1 && u.Levels[1].Bytes >= u.Levels[0].Bytes {
+			t.Errorf("%s has the levels %v", u.Name, u.Levels)
+		}
+	}
+	job.SetDefaults()
+	if was, _, err := OfRun(ck, job, earlier.Digest()); err != nil || was.Digest() != earlier.Digest() || was.Digest() == s.Digest() {
+		t.Errorf("a run that began earlier has another space (%v)", err)
+	}
+}
+
 // TestHeadForMTP checks that the head has q8_0 also in the smallest file, which has the size that
 // the space says, and the head's metadata.
 func TestHeadForMTP(t *testing.T) {

@@ -8,6 +8,7 @@ package space
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -31,7 +32,7 @@ func Of(ck *model.Checkpoint, job jobs.Run) (*search.Space, search.Target, error
 }
 
 // OfRun is [Of] for a run that began with the space of a digest; empty: it has not begun. A run of
-// a version that knew no grids keeps its space.
+// a version that knew no grids, or did not keep MXFP4, keeps its space.
 func OfRun(ck *model.Checkpoint, job jobs.Run, digest string) (*search.Space, search.Target, error) {
 	sizes, err := SizesOf(ck, job)
 	if err != nil {
@@ -48,6 +49,12 @@ func OfRun(ck *model.Checkpoint, job jobs.Run, digest string) (*search.Space, se
 	if sizes.grids, err = findGrids(ck, job, sizes); err != nil {
 		return nil, search.Target{}, err
 	}
+	if digest != "" {
+		if s, target, err := Build(ck.Config(), job, sizes); err == nil && s.Digest() == digest {
+			return s, target, nil
+		}
+	}
+	maps.Copy(sizes.grids, storedInMXFP4(ck, job, sizes))
 	return Build(ck.Config(), job, sizes)
 }
 
@@ -60,7 +67,7 @@ type Sizes struct {
 	Dropped map[string]int64 // by how many bytes a GGUF file grows beside its matrices without a sub-block
 
 	grids map[string]search.Choice // by unit, the level that keeps the grid that it lies on
-	idle   map[string]search.Choice // by unit, the one level of a matrix that no prediction depends on
+	idle  map[string]search.Choice // by unit, the one level of a matrix that no prediction depends on
 }
 
 // SizesOf returns the sizes that the space of a job on a model needs.
