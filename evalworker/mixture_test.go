@@ -142,6 +142,7 @@ func TestGemma4InEngine(t *testing.T) {
 		// A few rows drawn at random would hardly include a token of the text, and cost nothing.
 		r, err := rundir.OpenSearch(folder)
 		require.NoError(t, err)
+		require.Equal(t, price.SamplesVersion, r.Prepared.Prices)
 		sampler, err := price.NewSampler(w.host, r)
 		require.NoError(t, err)
 		table, err := model.Dense(ck, model.PerLayerEmbedding)
@@ -159,4 +160,18 @@ func TestIdleMatricesGetLevels(t *testing.T) {
 	})
 	_, err := RunLocal(t.Context(), folder, 0, Options{Threads: 1}, nil)
 	require.NoError(t, err)
+}
+
+// TestHeadIsNoReasonToBuildAll checks that a model with a head for multi-token prediction is priced
+// on samples, so that only the levels of its file are built.
+func TestHeadIsNoReasonToBuildAll(t *testing.T) {
+	folder := runtest.NewFolder(t, modeltest.ConvertedFamilies()["qwen3_5_moe"].Folder(t), func(j *jobs.Run) {
+		j.Method, j.QuantMethod, j.Group, j.Target, j.Deployable = jobs.MethodGuided, "", 0, "bpw=7", jobs.DeployableGGUF
+		j.Types, j.Budget = []string{"q8_0", "q4_0"}, 1
+	})
+	_, err := RunLocal(t.Context(), folder, 0, Options{Threads: 1}, nil)
+	require.NoError(t, err)
+	p, err := rundir.ReadPrepared(folder)
+	require.NoError(t, err)
+	require.Equal(t, price.SamplesVersion, p.Prices)
 }

@@ -37,10 +37,14 @@ func canSample(r *rundir.Run, gradients bool) bool {
 		if !isModule(u.Name) {
 			return false
 		}
+		// Embeddings have no inputs, and a matrix that no prediction reads has one level without
+		// any.
+		plain := model.IsEmbedding(u.Name) || u.Name == model.PerLayerEmbedding ||
+			len(u.Levels) == 1 && !r.Levels[i][0].Calibrated() && r.Job.Deployable == jobs.DeployableGGUF && r.Job.QuantMethod != jobs.QuantRTN
 		for _, l := range r.Levels[i] {
 			// Without error feedback levels are quick to build, and the errors of their rows have
 			// more in common than samples can tell.
-			feedback := l.Needs() == level.Gram || l.OnGrid() || model.IsEmbedding(u.Name) || !gradients
+			feedback := l.Needs() == level.Gram || l.OnGrid() || plain || !gradients
 			if !l.Dense() && (!l.ByRows() || !feedback || l.Narrower() || l.RoundsInputs()) {
 				return false
 			}
