@@ -2,7 +2,10 @@ package evaluator
 
 import (
 	"context"
+	"io/fs"
 	"os"
+	"path/filepath"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/model"
@@ -41,6 +44,21 @@ func (p *Pool) Locate(ctx context.Context, ref string, report func(hub.Progress)
 	p.paths[ref] = path
 	p.mu.Unlock()
 	return path, nil
+}
+
+// Companions returns the files of a local model's folder that are not among its [Pool.Paths], and
+// that the files written of it take their chat template, sampling settings and licence from.
+func Companions(folder string, paths []string) (more []string) {
+	for _, pattern := range hub.Companions() {
+		names, _ := fs.Glob(os.DirFS(folder), pattern) // the patterns are well-formed
+		for _, name := range names {
+			path := filepath.Join(folder, filepath.FromSlash(name))
+			if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && !slices.Contains(paths, path) {
+				more = append(more, path)
+			}
+		}
+	}
+	return more
 }
 
 // Paths returns the files of a model that only this machine has by that name: none for one on the

@@ -13,6 +13,7 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -80,6 +81,7 @@ func (l *Link) describePart(ctx context.Context, name string, isModel bool) (p i
 	p.root = filepath.Dir(name)
 	if isModel {
 		paths, err = l.host.Pool.Paths(ctx, name)
+		paths = append(paths, evaluator.Companions(name, paths)...)
 	} else if _, missing := os.Stat(name); missing == nil {
 		paths, err = filesBelow(name)
 	} else {

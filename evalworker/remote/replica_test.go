@@ -8,9 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/internal/store"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -94,4 +97,31 @@ func TestReplicas(t *testing.T) {
 
 	require.Error(t, a.Change(ctx, false, func() error { return os.RemoveAll(a.Folder) }))
 	require.Equal(t, "step", read(a, "log/000000.json"), "a lost folder comes back")
+}
+
+// TestHandedOverModelIsWhole checks that the machine which writes the files of a job gets the chat
+// template and the licence of a local model, and nothing else that lies in its folder.
+func TestHandedOverModelIsWhole(t *testing.T) {
+	ctx, dir, folder := t.Context(), t.TempDir(), modeltest.Folder(t)
+	wanted := map[string]bool{"tokenizer_config.json": true, "generation_config.json": true, "additional_chat_templates/tools.jinja": true, "LICENSE": true, "notes.txt": false}
+	for name := range wanted {
+		require.NoError(t, durable.Write(filepath.Join(folder, name), []byte("{}")))
+	}
+	job := jobs.Run{Model: folder, Deployable: jobs.DeployableGGUF, Target: "size=2MB"}
+	job.SetDefaults()
+	user := linkTo(t, dir)
+	user.host = host.New(evaluator.Options{})
+	defer func() { _ = user.host.Pool.Close() }()
+	name, err := user.Submit(ctx, "id", "", job, payload.Tuning{})
+	require.NoError(t, err)
+	r, err := linkTo(t, dir).Host(ctx, name)
+	require.NoError(t, err)
+	require.NoError(t, r.Change(ctx, false, func() error { return nil }))
+	there, err := jobs.ReadRun(r.Folder)
+	require.NoError(t, err)
+	require.NotEqual(t, folder, there.Model)
+	for name, want := range wanted {
+		_, err := os.Stat(filepath.Join(there.Model, name))
+		require.Equal(t, want, err == nil, name)
+	}
 }

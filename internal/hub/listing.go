@@ -58,6 +58,13 @@ func (l listing) wanted(name string) bool {
 		slices.Contains(extraFiles, name) || slices.Contains(slowFiles, name) && !l.has("tokenizer.json")
 }
 
+// Companions returns the names, as patterns of package path, of the files of a folder beside its
+// configuration and weights that a job may read: tokenizer, templates, sampling settings, card and
+// licences.
+func Companions() []string {
+	return slices.Concat(extraFiles, slowFiles, LicenseFiles, []string{cardFile, "additional_chat_templates/*.jinja"})
+}
+
 // maxList and maxIndex are the largest accepted sizes of a repository's file list and of an index,
 // in bytes.
 const (

@@ -97,7 +97,7 @@ var arrows = map[string][]string{
 	"evalworker/host":                  {"bank", "evalworker/evaluator", "evalworker/evaluator/llama", "evalworker/rundir", "internal/fault", "internal/jobs", "level", "model", "search", "workflows/payload"},
 	"evalworker/inputs":                {"evalworker/speed", "bank", "evalworker/builder", "evalworker/corpus", "evalworker/evaluator", "evalworker/evaluator/llama", "evalworker/host", "evalworker/price", "evalworker/rundir", "evalworker/selftext", "evalworker/task", "evalworker/training", "internal/durable", "internal/fault", "internal/generaltext", "internal/hub", "internal/jobdir", "internal/jobs", "level", "model", "model/imatrix", "search", "space", "workflows/payload"},
 	"evalworker/price":                 {"evalworker/speed", "bank", "evalworker/builder", "evalworker/corpus", "evalworker/evaluator", "evalworker/host", "evalworker/rundir", "export", "internal/durable", "internal/fault", "internal/jobdir", "internal/jobs", "internal/kernel", "internal/packed", "level", "model", "search", "space", "workflows/payload"},
-	"evalworker/remote":                {"internal/machine", "evalworker/front", "bank", "evalworker/corpus", "evalworker/host", "evalworker/inputs", "evalworker/price", "evalworker/rundir", "evalworker/training", "internal/durable", "internal/fault", "internal/jobdir", "internal/jobs", "internal/kernel", "internal/store", "level", "space", "workflows", "workflows/payload"},
+	"evalworker/remote":                {"evalworker/evaluator", "internal/machine", "evalworker/front", "bank", "evalworker/corpus", "evalworker/host", "evalworker/inputs", "evalworker/price", "evalworker/rundir", "evalworker/training", "internal/durable", "internal/fault", "internal/jobdir", "internal/jobs", "internal/kernel", "internal/store", "level", "space", "workflows", "workflows/payload"},
 	"evalworker/results":               {"evalworker/writer", "evalworker/corpus", "evalworker/evaluator", "evalworker/front", "evalworker/host", "evalworker/price", "evalworker/rundir", "evalworker/score", "evalworker/task", "evalworker/training", "export", "internal/durable", "internal/fault", "internal/jobdir", "internal/jobs", "model", "objective", "report", "search", "space", "workflows/payload"},
 	"evalworker/rundir":                {"internal/machine", "bank", "evalworker/corpus", "evalworker/speed", "internal/durable", "internal/fault", "internal/jobdir", "internal/jobs", "internal/kernel", "level", "model", "objective", "search", "space", "workflows/payload"},
 	"evalworker/runtest":               {"evalworker/evaluator", "evalworker/front", "internal/jobdir", "internal/jobs", "internal/modeltest", "model", "search", "space", "workflows/payload"},
@@ -144,7 +144,7 @@ var tests = map[string][]string{
 	"evalworker/forecast":        {"evalworker", "evalworker/runtest", "internal/modeltest"},
 	"evalworker/inputs":          {"evalworker/runtest", "internal/modeltest"},
 	"evalworker/price":           {"evalworker", "evalworker/runtest", "workflows"},
-	"evalworker/remote":          {"evalworker/evaluator"},
+	"evalworker/remote":          {"internal/modeltest"},
 	"evalworker/results":         {"evalworker", "evalworker/runtest", "internal/modeltest"},
 }
 
