@@ -83,6 +83,15 @@ func (c Config) Summary(name string) string {
 	return fmt.Sprintf("%s %s %.1f M parameters", name, c.Arch, float64(c.Parameters())/1e6)
 }
 
+// Family names the architecture for messages, as "architecture gemma4". GGUF files call Mixtral's
+// llama too, so a mixture is said to be one.
+func (c Config) Family() string {
+	if c.Experts.Count > 0 {
+		return "a mixture of experts of architecture " + c.Arch
+	}
+	return "architecture " + c.Arch
+}
+
 // Parameters returns the number of weights of the model, counting a tied embedding once.
 func (c Config) Parameters() int64 {
 	var n int64

@@ -40,13 +40,13 @@ func Check(ctx context.Context, job jobs.Run, h *hub.Client) error {
 // CheckOn is [Check] for a model that is open. It returns the space that the job searches.
 func CheckOn(ck *model.Checkpoint, job jobs.Run) (_ *search.Space, err error) {
 	if c := ck.Config(); c.Listed() && job.Deployable != "" && job.Deployable != jobs.DeployableGGUF {
-		return nil, fault.Job("--deployable %s: architecture %s is written as GGUF only", job.Deployable, c.Arch)
+		return nil, fault.Job("--deployable %s: %s is written as GGUF only", job.Deployable, c.Family())
 	}
 	if c := ck.Config(); c.Listed() && job.Space == jobs.SpaceDrop {
-		return nil, fault.Job("--space %s: no blocks can be left out of architecture %s", job.Space, c.Arch)
+		return nil, fault.Job("--space %s: no blocks can be left out of %s", job.Space, c.Family())
 	}
 	if job.Heal != "" && ck.Config().Listed() && evaluator.InEngine(ck.Config()) {
-		return nil, fault.Job("--heal: architecture %s cannot be fine-tuned", ck.Config().Arch)
+		return nil, fault.Job("--heal: %s cannot be fine-tuned", ck.Config().Family())
 	}
 	if job.Heal != "" && (!evaluator.InEngine(ck.Config()) || job.Evaluator == jobs.EvaluatorLlama) {
 		return nil, fault.Job("--heal: fine-tuning needs gradients, which llama.cpp does not give")

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/paretopress/paretopress/evalworker/builder"
 	"github.com/paretopress/paretopress/evalworker/rundir"
@@ -60,6 +61,9 @@ func parseImatrix(name string, data []byte, c model.Config) (squares map[string]
 	f, err := imatrix.Parse(data)
 	if err != nil {
 		return nil, nil, fault.Job("--imatrix: %s: %w", name, err)
+	}
+	if at := slices.IndexFunc(f.Entries, func(e imatrix.Entry) bool { return len(e.Counts) > 1 && strings.Contains(e.Tensor, "_exps.") }); at >= 0 && c.Experts.Count == 0 {
+		return nil, nil, fault.Job("--imatrix: %s is not of this model, which has no experts: it has %s", name, f.Entries[at].Tensor)
 	}
 	squares = map[string][][]float64{}
 	known, idle := 0, c.Idle()

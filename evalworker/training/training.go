@@ -118,6 +118,9 @@ func (t *training) key() evaluator.Key {
 // load reads levels and examples and sets the options and targets.
 func (t *training) load(b *bank.Bank) (err error) {
 	c := t.slot.Config()
+	if c.Listed() {
+		return fault.Job("%s cannot be fine-tuned", c.Family())
+	}
 	if t.job.Config != "" {
 		if t.levels, err = evaluator.ReadLevels(t.job.Config, c, b); err != nil {
 			return err

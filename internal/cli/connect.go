@@ -239,7 +239,9 @@ func (s *session) dial(ctx context.Context, o client.Options, ui string) (*backe
 		if file := s.temporalFile(); file != "" && ui == "" && s.address == "" && s.Getenv("TEMPORAL_ADDRESS") == "" {
 			by = fmt.Sprintf(", which %s names (without that file, as with TEMPORAL_CONFIG_FILE=%s, the program brings its own)", file, os.DevNull)
 		}
-		if why := handshakes.why(o, err); why != "" {
+		if why := handshakes.why(o, err); why == hangsUp {
+			return nil, fmt.Errorf("the Temporal server at %s%s cannot be used: %w", o.HostPort, by, errHangsUp)
+		} else if why != "" {
 			return nil, fmt.Errorf("the Temporal server at %s%s cannot be used: %s", o.HostPort, by, why)
 		}
 		if s.recalled {

@@ -77,3 +77,22 @@ func TestEvalReroutes(t *testing.T) {
 	require.True(t, share > 0 && share < 0.5, share)
 	require.Contains(t, call(t, env, args...).out, "a block chooses other experts for")
 }
+
+// TestConvertedRefusals checks that what a mixture cannot have is refused by name, before any work.
+func TestConvertedRefusals(t *testing.T) {
+	t.Parallel()
+	env, dir, all := dataEnv(t), t.TempDir(), modeltest.ConvertedFamilies()
+	mixture, text, importance := all["qwen3_5_moe"].Folder(t), filepath.Join(dir, "text"), filepath.Join(dir, "i.gguf")
+	require.NoError(t, os.WriteFile(text, []byte(strings.Repeat("The quick brown fox jumps over 13 lazy dogs. ", 100)), 0o644))
+	object(t, env, "export", mixture, "--text", text, "--seq-len", "32", "--max-seqs", "2", "--imatrix", importance)
+	for want, args := range map[string][]string{
+		"qwen35moe cannot be fine-tuned":    {"finetune", "--model", mixture},
+		"nas cannot make a mixture":         {"nas", "--model", mixture},
+		"qwen35moe is written as GGUF only": {"run", "--model", mixture, "--bpw", "5", "--deployable", "vllm"},
+		"which has no experts":              {"run", "--model", all["qwen3_5"].Folder(t), "--size", "Q4_K_M", "--imatrix", importance},
+	} {
+		r := call(t, env, append(args, "--text", text, "--seq-len", "32")...)
+		require.NotEqual(t, exitOK, r.code)
+		require.Contains(t, r.err, want)
+	}
+}

@@ -113,15 +113,6 @@ func absent(name string) string {
 	return text
 }
 
-// openModel opens a model, after downloading it if it is on the Hugging Face hub.
-func (s *session) openModel(ctx context.Context, ref string) (*model.Checkpoint, error) {
-	_, path, err := s.fetchModel(ctx, ref)
-	if err != nil {
-		return nil, err
-	}
-	return model.Open(path)
-}
-
 // openAny opens a model of any architecture, after downloading it if it is on the hub. All checks
 // of a command share it: it stays open until [session.closeModels].
 func (s *session) openAny(ctx context.Context, ref string) (*model.Checkpoint, error) {

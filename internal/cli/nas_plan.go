@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
@@ -117,11 +118,13 @@ func (s *session) checkSubnets(ctx context.Context, p subnetsPlan) error {
 // setSubnetSize sets the default size of the subnetwork to go on with, and checks that it is one of
 // those that are trained.
 func (s *session) setSubnetSize(ctx context.Context, job *jobs.Subnets) error {
-	ck, err := s.openModel(ctx, job.Model)
+	ck, err := s.openAny(ctx, job.Model)
 	if err != nil {
 		return err
 	}
-	defer ck.Close()
+	if c := ck.Config(); c.Listed() {
+		return fmt.Errorf("nas cannot make %s narrower or shallower; paretopress run --size rounds it", c.Family())
+	}
 	whole := level.DenseBytes * ck.Config().Parameters()
 	job.SetSize(whole)
 	size, err := search.ParseSize(job.Size)

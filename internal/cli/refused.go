@@ -65,6 +65,12 @@ func (w watched) Clone() credentials.TransportCredentials {
 	return watched{w.TransportCredentials.Clone(), w.handshakes}
 }
 
+// hangsUp is what a server also does for a moment while it starts.
+const hangsUp = "it hangs up: it is down, is no Temporal server, or wants TLS, which TEMPORAL_TLS=true turns on"
+
+// errHangsUp is the error with that reason.
+var errHangsUp = errors.New(hangsUp)
+
 // why returns what is wrong between a client with the options o and its server, which answered with
 // err, or an empty string if the error says it best.
 func (h *handshakes) why(o client.Options, err error) string {
@@ -103,7 +109,7 @@ func (h *handshakes) why(o client.Options, err error) string {
 	case h.asked.Load():
 		return "it refuses the client certificate"
 	case o.ConnectionOptions.TLS == nil && strings.Contains(err.Error(), "server preface"):
-		return "it hangs up: it is down, is no Temporal server, or wants TLS, which TEMPORAL_TLS=true turns on"
+		return hangsUp
 	}
 	return ""
 }

@@ -257,7 +257,7 @@ func (s *session) quickResult(p plan) bool {
 	}
 	s.printEnd(p, front)
 	if largest(front, p.job) && !p.job.OnDevice() { // where a smaller mix may be a faster one
-		s.printf("note    every matrix has the largest type of --types: a search would find nothing better\n")
+		s.printf("note    a larger mix of --types would gain next to nothing, so a search would find nothing better\n")
 	} else {
 		s.printf("more    paretopress run --resume --out %s%s  # measures it and goes on to a better one\n", jobs.ShellWord(p.folder), s.dataFlag())
 	}

@@ -61,9 +61,12 @@ func (s *session) printEnd(p plan, f front.Front) {
 		s.printSpeed(p, f, file, m.Compressed)
 	}
 	s.printNotes(p.notes())
-	m := p.starts(f, f.Files[len(f.Files)-1])
+	var m start.Model // the commands are those of the last file
 	modelfile := ""
-	if p.job.Deployable == jobs.DeployableGGUF {
+	for _, file := range f.Files {
+		if m = p.starts(f, file); p.job.Deployable != jobs.DeployableGGUF {
+			continue
+		}
 		var err error
 		if modelfile, err = writeModelfile(m); err != nil {
 			s.say("warning there is no Modelfile for Ollama: %s", oneLine(err))

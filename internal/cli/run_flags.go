@@ -65,7 +65,7 @@ func (rf runFlags) setTarget(flags *pflag.FlagSet) error {
 }
 
 // likePreset matches what is meant as the name of a preset.
-var likePreset = regexp.MustCompile(`^I?Q\d`)
+var likePreset = regexp.MustCompile(`^(UD-)?I?Q\d|^MXFP4`)
 
 // sizePresets replaces the names of llama.cpp's presets in --size by the sizes of their files.
 func (s *session) sizePresets(ctx context.Context, flags *pflag.FlagSet, rf *runFlags) error {

@@ -49,7 +49,9 @@ func (s *session) runWorker(ctx context.Context, slots, threads int, wait bool) 
 		return err
 	}
 	b, err := s.connect(ctx)
-	there := func(err error) bool { return !errors.Is(err, errNoAnswer) && !errors.Is(err, errNoServer) }
+	there := func(err error) bool {
+		return !errors.Is(err, errNoAnswer) && !errors.Is(err, errNoServer) && !errors.Is(err, errHangsUp)
+	}
 	if wait && !there(err) {
 		s.say("%v; waiting for it", err)
 		b, err = s.awaitServer(ctx, math.MaxInt64, there)
