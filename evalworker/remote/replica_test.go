@@ -111,7 +111,7 @@ func TestHandedOverModelIsWhole(t *testing.T) {
 	job.SetDefaults()
 	user := linkTo(t, dir)
 	user.host = host.New(evaluator.Options{})
-	defer func() { _ = user.host.Pool.Close() }()
+	defer user.host.Pool.Close()
 	name, err := user.Submit(ctx, "id", "", job, payload.Tuning{})
 	require.NoError(t, err)
 	r, err := linkTo(t, dir).Host(ctx, name)

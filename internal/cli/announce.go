@@ -68,8 +68,11 @@ func (s *session) announce(ctx context.Context, p plan, quick, force bool) error
 	return nil
 }
 
-// sayTemplate warns of a chat template that fails.
+// sayTemplate warns of a chat template that fails, or that a download may have missed.
 func (s *session) sayTemplate(job jobs.Run, ck *model.Checkpoint) {
+	if len(ck.Glob("tokenizer.json")) > 0 && len(ck.Glob("tokenizer_config.json"))+len(ck.Glob("chat_template.*")) == 0 && job.Deployable != "" && job.Model != jobs.Builtin {
+		s.say("note    the folder has no tokenizer_config.json, so the file gets no chat template: download it, if the model has one")
+	}
 	err := inputs.CheckTemplate(ck, job)
 	switch {
 	case err == nil:

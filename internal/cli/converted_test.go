@@ -78,6 +78,22 @@ func TestEvalReroutes(t *testing.T) {
 	require.Contains(t, call(t, env, args...).out, "a block chooses other experts for")
 }
 
+// TestConvertedSizes checks what a run of two sizes says of a model for pictures that has no chat
+// template, and that each file gets a Modelfile.
+func TestConvertedSizes(t *testing.T) {
+	t.Parallel()
+	env, dir := dataEnv(t), t.TempDir()
+	text := filepath.Join(dir, "text")
+	require.NoError(t, os.WriteFile(text, []byte(strings.Repeat("The quick brown fox jumps over 13 lazy dogs. ", 30)), 0o644))
+	r := call(t, env, "run", "--model", modeltest.ConvertedFamilies()["gemma4"].Folder(t), "--size", "440kB,480kB", "--types", "q8_0,q4_0",
+		"--text", text, "--seq-len", "32", "--quick", "--out", filepath.Join(dir, "run"))
+	require.Equal(t, exitOK, r.code, r.err)
+	require.Contains(t, r.err, "--mmproj")
+	require.Contains(t, r.err, "gets no chat template")
+	modelfiles, _ := filepath.Glob(filepath.Join(dir, "run", "*.Modelfile"))
+	require.Len(t, modelfiles, 2)
+}
+
 // TestConvertedRefusals checks that what a mixture cannot have is refused by name, before any work.
 func TestConvertedRefusals(t *testing.T) {
 	t.Parallel()

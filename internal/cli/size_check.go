@@ -32,9 +32,6 @@ func checkSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on 
 	if ck.Pictures() && job.Deployable == jobs.DeployableGGUF {
 		on.note("note    the model's part for pictures is left out; llama.cpp takes it from an mmproj file, which convert_hf_to_gguf.py --mmproj writes")
 	}
-	if len(ck.Glob("tokenizer.json")) > 0 && len(ck.Glob("tokenizer_config.json"))+len(ck.Glob("chat_template.*")) == 0 && job.Deployable != "" && job.Model != jobs.Builtin {
-		on.note("note    the folder has no tokenizer_config.json, so the file gets no chat template: download it, if the model has one")
-	}
 	largest := searched.Bytes(make(search.Candidate, len(searched.Units)))
 	if job.Memory != "" {
 		on.files = largest

@@ -35,7 +35,7 @@ var arrows = map[string][]string{
 	"internal/jobs":                    {"internal/device", "search", "nas", "sparseft", "objective", "internal/durable", "internal/fault", "internal/plaintext", "internal/jobdir"},
 	"evalworker/evaluator":             {"engine", "level", "bank", "nas", "model", "internal/fault", "internal/hub", "internal/machine"},
 	"evalworker/writer":                {"model/gguf", "bank", "evalworker/corpus", "evalworker/evaluator", "evalworker/training", "export", "internal/durable", "internal/fault", "internal/packed", "level", "model", "sparseft", "workflows/payload"},
-	"evalworker/builder":               {"bank", "evalworker/evaluator", "internal/fault", "internal/machine", "internal/obs", "internal/packed", "level", "model", "workflows/payload", "internal/jobs"},
+	"evalworker/builder":               {"internal/kernel", "bank", "evalworker/evaluator", "internal/fault", "internal/machine", "internal/obs", "internal/packed", "level", "model", "workflows/payload", "internal/jobs"},
 	"evalworker/speed":                 {"internal/device", "evalworker/corpus", "evalworker/evaluator", "export", "internal/durable", "internal/fault", "internal/kernel", "level", "model", "objective", "search", "workflows/payload"},
 	"evalworker/evaluator/llama":       {"internal/device", "level", "model/gguf", "evalworker/evaluator", "export", "internal/fault", "internal/float16", "internal/llama", "internal/packed", "model"},
 	"evalworker/selftext":              {"evalworker/corpus", "evalworker/evaluator", "internal/durable", "internal/fault", "model/tokenizer"},
