@@ -27,6 +27,7 @@ const (
 	gradientTokens = price.SampleWindows * 512    // that prices are read from, each forward and backward
 	checkTokens    = 2 * score.CheckWindows * 512 // that a file is compared on with its levels
 	factorings     = 2                            // of each input
+	usualSpeed     = 0.75                         // of products whose operands do not fit in the cache, relative to [ProductSpeed]
 	factorSpeed    = 0.7                          // relative to the speed of products
 	feedbackOps    = 3                            // for each weight and column: error feedback, and a pass of descent
 	feedbackSpeed  = 0.75                         // relative to the speed of products
@@ -128,7 +129,7 @@ func Ahead(c model.Config, w Work) Outlook {
 		return out
 	}
 	took := func(operations, seconds float64) time.Duration {
-		return time.Duration((operations/w.Speed + seconds) / float64(max(1, w.Threads)) * float64(time.Second))
+		return time.Duration((operations/(usualSpeed*w.Speed) + seconds) / float64(max(1, w.Threads)) * float64(time.Second))
 	}
 	head, tokens := float64(c.Vocab)*float64(c.Hidden), float64(w.Tokens)
 	out.Text = took(2*(weights+head)*float64(w.Writes), 0)

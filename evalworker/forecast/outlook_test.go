@@ -14,7 +14,8 @@ var (
 	llama8B = model.Config{Arch: "llama", Layers: 32, Hidden: 4096, Heads: 32, KVHeads: 8, HeadDim: 128, FFN: 14336, Vocab: 128256}
 )
 
-// TestAhead checks the orders of magnitude for a small and a large model, on one core.
+// TestAhead checks the orders of magnitude for a small and a large model, on one core. The large
+// one takes 3 CPU hours on a faster core than this and 5.4 on a slower one: see docs/results.md.
 func TestAhead(t *testing.T) {
 	const core = 80e9 // operations in a second
 	for name, c := range map[string]struct {
@@ -24,7 +25,7 @@ func TestAhead(t *testing.T) {
 		memory, disk [2]float64 // in GB
 	}{
 		"SmolLM2-135M":      {smolLM2, 90e6, 60 * time.Second, 250 * time.Second, [2]float64{0.7, 1}, [2]float64{0.25, 0.35}},
-		"8 billion weights": {llama8B, 4.5e9, 2 * time.Hour, 4 * time.Hour, [2]float64{3.5, 4.5}, [2]float64{15, 20}},
+		"8 billion weights": {llama8B, 4.5e9, 3 * time.Hour, 5 * time.Hour, [2]float64{3.5, 4.5}, [2]float64{15, 20}},
 	} {
 		o := Ahead(c.config, Work{Tokens: 16384, Size: c.size, Threads: 1, Speed: core})
 		t.Logf("%s: %+v", name, o)
