@@ -72,28 +72,35 @@ func (s *stackInputs) factors(ctx context.Context, ordered bool) ([]*obs.Factor,
 	}
 	shared := map[bool]*obs.Factor{} // by whether a token has reached the expert
 	for e, tokens := range g.Experts {
-		of := g
-		if tokens == 0 && shared[false] == nil {
-			of.Sum, of.Tokens = diagonalOf(s.squares(e)), 1
-		} else if tokens > 0 && s.last && shared[true] == nil { // for levels that no file of a mixture holds
-			var squares [][]float64
-			for e := range g.Experts {
-				squares = append(squares, s.squares(e))
-			}
-			of.Sum, of.Tokens = diagonalOf(MeanInputs(squares)), 1
-		}
-		if shared[tokens > 0] == nil {
-			f, err := s.b.Factor(ctx, of)
+		reached := tokens > 0
+		if shared[reached] == nil {
+			f, err := s.b.Factor(ctx, s.sharedGram(reached))
 			if err != nil {
 				return nil, err
 			}
-			// Under another's Gram matrix, a pass of descent gains 1 to 2 % for a third of the
-			// time.
-			f.Brief, f.SweepOnly, shared[tokens > 0] = true, true, f
+			// Without its own Gram matrix, descent gains 1 to 2 % for a third of the time.
+			f.Brief, f.SweepOnly, shared[reached] = true, true, f
 		}
-		all[e] = shared[tokens > 0]
+		all[e] = shared[reached]
 	}
 	return all, nil
+}
+
+// sharedGram returns the Gram matrix for all experts that some token has reached, or for all
+// others.
+func (s *stackInputs) sharedGram(reached bool) evaluator.Gram {
+	g := s.gram
+	switch {
+	case !reached:
+		g.Sum, g.Tokens = equalInputs(g.Cols), 1
+	case s.last: // for levels that no file of a mixture holds
+		var squares [][]float64
+		for e := range g.Experts {
+			squares = append(squares, s.squares(e))
+		}
+		g.Sum, g.Tokens = diagonalOf(MeanInputs(squares)), 1
+	}
+	return g
 }
 
 // priorTokens is how many tokens with equal inputs are added to those of an expert, so that a few
@@ -123,6 +130,9 @@ func diagonalOf(squares []float64) []float32 {
 	}
 	return sum
 }
+
+// equalInputs is diagonalOf for so many inputs that are all alike.
+func equalInputs(cols int) []float32 { return diagonalOf(slices.Repeat([]float64{1}, cols)) }
 
 // own returns the factor of an expert's own Gram matrix. Before the last matrix, that is pulled
 // towards the block's, which counts as one token for each feature. The last matrix has nothing to

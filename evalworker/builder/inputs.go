@@ -118,7 +118,7 @@ func Calibrate(ctx context.Context, s *evaluator.Slot, b *bank.Bank, windows [][
 func NoInputs(m model.Module, levels []level.Level) evaluator.Gram {
 	g := evaluator.Gram{Modules: []string{m.Name}}
 	if slices.ContainsFunc(levels, level.Level.Calibrated) {
-		g.Cols, g.Tokens, g.Sum = m.Cols, 1, diagonalOf(slices.Repeat([]float64{1}, m.Cols))
+		g.Cols, g.Tokens, g.Sum = m.Cols, 1, equalInputs(m.Cols)
 	}
 	return g
 }
