@@ -78,7 +78,7 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 		progress.Note = "building"
 	}
 	report(progress)
-	needsPeaks := r.NeedsPeaks()
+	needsPeaks, idle := r.NeedsPeaks(), s.Config().Idle()
 	each := func(block int, grams []evaluator.Gram) error {
 		unknown := func(g evaluator.Gram) bool { return g.Peak == 0 }
 		if needsPeaks && !slices.ContainsFunc(grams, unknown) {
@@ -90,7 +90,6 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 			builder.Condition(grams)
 		}
 		note := func(what string) { p := progress; p.Note = what; report(p) }
-		idle := s.Config().Idle()
 		for _, m := range s.Config().Matrices() {
 			if block == s.Config().Layers && m.Block < 0 || block == m.Block && idle[m.Name] && build.Squares == nil {
 				grams = append(grams, builder.NoInputs(m, need[m.Name])) // looked up, or not reached

@@ -123,7 +123,11 @@ const (
 
 // Idle returns the names of the matrices on which no prediction of the model depends, as a set:
 // those of [Config.MTP], and the keys and values of blocks that read those of an earlier one.
+// Only listed models have any.
 func (c Config) Idle() map[string]bool {
+	if !c.Listed() {
+		return nil
+	}
 	idle := map[string]bool{}
 	maps.Copy(idle, c.MTP())
 	structure, _ := c.Structure()

@@ -134,19 +134,28 @@ func diagonalOf(squares []float64) []float32 {
 // equalInputs is diagonalOf for so many inputs that are all alike.
 func equalInputs(cols int) []float32 { return diagonalOf(slices.Repeat([]float64{1}, cols)) }
 
-// own returns the factor of an expert's own Gram matrix. Before the last matrix, that is pulled
+// ownGram returns an expert's own Gram matrix and its tokens. Before the last matrix, it is pulled
 // towards the block's, which counts as one token for each feature. The last matrix has nothing to
 // be pulled towards, so with fewer tokens than features it keeps only its diagonal.
-func (s *stackInputs) own(e int, ordered bool) (*obs.Factor, error) {
+func (s *stackInputs) ownGram(e int) (sum []float32, tokens int) {
 	g := s.gram
-	sum, tokens := slices.Clone(g.Own[e]), g.Experts[e]
-	condition(sum, g.Cols, max(tokens, 1))
+	tokens = g.Experts[e]
 	if tokens == 0 || s.last && tokens < g.Cols {
-		sum, tokens = diagonalOf(s.squares(e)), 1
-	} else if !s.last {
+		return diagonalOf(s.squares(e)), 1
+	}
+	sum = slices.Clone(g.Own[e])
+	condition(sum, g.Cols, tokens)
+	if !s.last {
 		kernel.AddScaled(sum, g.Sum, float32(g.Cols)/float32(g.Tokens))
 		tokens += g.Cols
 	}
+	return sum, tokens
+}
+
+// own returns the factor of an expert's own Gram matrix.
+func (s *stackInputs) own(e int, ordered bool) (*obs.Factor, error) {
+	g := s.gram
+	sum, tokens := s.ownGram(e)
 	f, err := s.b.Edition.New(nil, sum, g.Cols, tokens)
 	if err != nil {
 		return nil, fault.Job("builder: Hessian of expert %d of %s: %w", e, g.Modules[0], err)
