@@ -22,11 +22,15 @@ type Header struct {
 	Model       string `json:"model"`       // digest of the model
 	Calibration string `json:"calibration"` // digest of text, windows and numerics of the Hessians; empty: none
 	Operators   string `json:"operators"`   // names and versions of the operators
+	// Fold has the scales that were folded into the model before its levels were built, as package
+	// model writes them. The levels fit only that form of it. Empty: none.
+	Fold string `json:"fold,omitempty"`
 }
 
 // ID returns a digest of the header, 64 hexadecimal digits.
 func (h Header) ID() string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "paretopress bank %d\n%q\n%q\n%q\n", version, h.Model, h.Calibration, h.Operators))
+	about := fmt.Appendf(nil, "paretopress bank %d\n%q\n%q\n%q\n", version, h.Model, h.Calibration, h.Operators)
+	sum := sha256.Sum256(append(about, h.Fold...))
 	return hex.EncodeToString(sum[:])
 }
 
@@ -85,6 +89,8 @@ func (h Header) match(dir string, want Header) error {
 	switch {
 	case h.Model != want.Model:
 		return fmt.Errorf("%w: %s was built from model %s, not %s", ErrOtherModel, dir, short(h.Model), short(want.Model))
+	case h.Fold != want.Fold:
+		return fmt.Errorf("%w: %s was built with other scales folded into the model", ErrOtherBuild, dir)
 	case h != want:
 		return fmt.Errorf("%w: %s was built with calibration %s and operators %q, not %s and %q",
 			ErrOtherBuild, dir, short(h.Calibration), h.Operators, short(want.Calibration), want.Operators)

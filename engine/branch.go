@@ -69,6 +69,7 @@ type pass struct {
 	tap     *tap        // records the inputs of modules; may be nil
 	keep    activations // for the backward pass; may be nil
 	outputs *outputs    // for the backward pass; may be nil
+	mixed   *activation // takes the output of the mixer; may be nil
 }
 
 // outputs are the inputs of the norms that the output of a branch passes.
@@ -103,6 +104,9 @@ func (p *pass) addOutput(r rowBlock, out []float32) {
 	hidden := p.m.config.Hidden
 	for i := range r.n {
 		row := out[i*hidden:][:hidden]
+		if p.mixed != nil {
+			copy(p.mixed.row(r.row+i), row)
+		}
 		if p.beside != nil {
 			if p.outputs != nil {
 				copy(p.outputs.beside.row(r.row+i), row)

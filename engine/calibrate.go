@@ -196,11 +196,8 @@ func (m *Model) calibrateHead(ctx context.Context, windows [][]int32, hidden []f
 
 // grams returns the zero Grams of a block, in the order of its inputs, or the Gram of the head.
 func (m *Model) grams(block, tokens int) []Gram {
-	zero := func(n int, modules ...string) Gram {
-		return Gram{Modules: modules, Cols: n, Tokens: tokens, Sum: machine.Floats(n * n)}
-	}
-	if block == m.config.Layers {
-		return []Gram{zero(m.config.Hidden, m.config.HeadUnit())}
+	if n := m.config.Hidden; block == m.config.Layers {
+		return []Gram{{Modules: []string{m.config.HeadUnit()}, Cols: n, Tokens: tokens, Sum: machine.Floats(n * n)}}
 	}
 	var grams []Gram
 	for _, br := range m.branches {
@@ -208,27 +205,32 @@ func (m *Model) grams(block, tokens int) []Gram {
 			continue
 		}
 		for _, of := range br.mixer.inputs() {
-			first := br.modules[of[0]]
-			g := Gram{Cols: first.cols, Tokens: tokens}
-			if !first.stack || !first.role.Last() {
-				g = zero(first.cols)
-			}
-			if first.stack {
-				g.Experts = make([]int, m.config.Experts.Count)
-				for range g.Experts {
-					g.ByExpert = append(g.ByExpert, make([]float32, g.Cols))
-					if HasOwnGrams(m.config.Experts, g.Cols, tokens) {
-						g.Own = append(g.Own, make([]float32, g.Cols*g.Cols))
-					}
-				}
-			}
-			for _, i := range of {
-				g.Modules = append(g.Modules, br.modules[i].name)
-			}
-			grams = append(grams, g)
+			grams = append(grams, m.gram(br, of, tokens))
 		}
 	}
 	return grams
+}
+
+// gram returns the zero Gram of the modules of a branch that share an input.
+func (m *Model) gram(br *branch, modules []int, tokens int) Gram {
+	first := br.modules[modules[0]]
+	g := Gram{Cols: first.cols, Tokens: tokens}
+	if !first.stack || !first.role.Last() {
+		g.Sum = machine.Floats(g.Cols * g.Cols)
+	}
+	if first.stack {
+		g.Experts = make([]int, m.config.Experts.Count)
+		for range g.Experts {
+			g.ByExpert = append(g.ByExpert, make([]float32, g.Cols))
+			if HasOwnGrams(m.config.Experts, g.Cols, tokens) {
+				g.Own = append(g.Own, make([]float32, g.Cols*g.Cols))
+			}
+		}
+	}
+	for _, i := range modules {
+		g.Modules = append(g.Modules, br.modules[i].name)
+	}
+	return g
 }
 
 // products adds the products of the inputs recorded by a tap to their grams.

@@ -56,7 +56,9 @@ func (m *Model) plan(c model.Variant) (plan, error) {
 			return plan{}, err
 		}
 		if m.config.TieEmbeddings {
-			p.head.key, p.head.weights = headKey+" "+l.Key(), l.Weights
+			p.head.key, p.head.weights, p.head.inputs = headKey+" "+l.Key(), l.Weights, l.Inputs
+		} else if l.Inputs != nil {
+			return plan{}, fmt.Errorf("engine: level %s of %s rounds inputs, but its rows are only looked up", l.Name, p.embedding.name)
 		}
 	}
 	if !m.config.TieEmbeddings {
@@ -119,8 +121,8 @@ func (m *Model) shape(c model.Variant) (model.Config, error) {
 	}
 	for _, br := range m.branches {
 		for _, l := range br.modules {
-			if r, ok := c[l.name]; ok && (r.Weights == nil || r.Inputs != nil) {
-				return m.config, fault.Job("engine: %s cannot be %s: modules of architecture %s are not dropped, nor are their inputs rounded", l.name, r.Name, m.config.Arch)
+			if r, ok := c[l.name]; ok && r.Weights == nil {
+				return m.config, fault.Job("engine: %s cannot be %s: modules of architecture %s are not dropped", l.name, r.Name, m.config.Arch)
 			}
 			if err := fits(l.name, l.rows, l.cols, c[l.name]); err != nil {
 				return m.config, err
@@ -135,14 +137,11 @@ func replaceWeights(c *choice, l model.Replacement) error {
 	if l.Weights == nil {
 		return fmt.Errorf("engine: %s cannot be dropped", c.name)
 	}
-	if l.Inputs != nil {
-		return fmt.Errorf("engine: level %s of %s rounds inputs, which only the modules of layers do", l.Name, c.name)
-	}
 	rows, cols := c.weights.Shape()
 	if err := fits(c.name, rows, cols, l); err != nil {
 		return err
 	}
-	c.key, c.weights = c.name+" "+l.Key(), l.Weights
+	c.key, c.weights, c.inputs = c.name+" "+l.Key(), l.Weights, l.Inputs
 	return nil
 }
 

@@ -97,7 +97,7 @@ func TestEmbeddingLevelsRefused(t *testing.T) {
 		"a tied head has no level of its own": {tied, model.Variant{model.Head: tied.levelOf("model.embed_tokens.weight", same)}},
 		"embeddings are not dropped":          {tied, model.Variant{model.Embedding: {Name: "drop"}}},
 		"a head is not dropped":               {free, model.Variant{model.Head: {Name: "drop"}}},
-		"a head does not round its inputs":    {free, model.Variant{model.Head: {Name: "rounded", Weights: free.level(model.Head).Weights, Inputs: steps(7)}}},
+		"embeddings have no inputs to round":  {free, model.Variant{model.Embedding: {Name: "rounded", Weights: free.level(model.Embedding).Weights, Inputs: steps(7)}}},
 		"another shape":                       {free, model.Variant{model.Head: {Name: "thin", Weights: plain{free.Vocab, 1, make([]float32, free.Vocab)}}}},
 	} {
 		m := test.model.open(t, Options{Threads: 1})

@@ -103,11 +103,14 @@ type scratch struct {
 type span struct{ from, to int }
 
 // spans splits the windows of a call into batches.
-func (m *Model) spans(windows [][]int32) []span {
+func (m *Model) spans(windows [][]int32) []span { return spansOf(windows, m.threads*threadTokens) }
+
+// spansOf splits windows into batches of at most so many tokens, or of one window.
+func spansOf(windows [][]int32, most int) []span {
 	var spans []span
 	for from := 0; from < len(windows); {
 		to, tokens := from, 0
-		for to < len(windows) && (to == from || tokens+len(windows[to]) <= m.threads*threadTokens) {
+		for to < len(windows) && (to == from || tokens+len(windows[to]) <= most) {
 			tokens += len(windows[to])
 			to++
 		}

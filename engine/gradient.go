@@ -36,6 +36,8 @@ type Loss struct {
 	// If it is the number for all microbatches, the gradients of their calls add up to the gradient
 	// of the whole batch.
 	Predictions int
+
+	probe bool // with Draw: see OutputGrams, which needs no value of the loss
 }
 
 // LossValue is the loss of a call of [Model.Gradient]. The sums are divided as in Loss.

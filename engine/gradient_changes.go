@@ -77,7 +77,7 @@ func (p *Product) inputChanges(levels []model.Replacement, out []Change) error {
 		}
 		of, ok := p.of.(outer)
 		if !ok {
-			return fmt.Errorf("engine: level %s of %s rounds inputs, which only the modules of layers do", l.Name, p.Name)
+			return fmt.Errorf("engine: level %s of %s rounds inputs, which InputCost prices", l.Name, p.Name)
 		}
 		var at []int
 		var weights []model.Weights

@@ -22,16 +22,18 @@ type headBackward struct {
 	divisor     float64
 	hasTeacher  bool
 	draw        uint64 // seed for drawing targets; 0: the next tokens of the text
+	probe       bool   // the seed is for the probe
 
-	position []int      // row in the batch of each counted prediction
-	target   []int32    // next token
-	blocks   []rowBlock // runs of predictions; only row and n are set
-	hidden   operand    // [predictions x Hidden] normed residual stream
-	grad     operand    // gradient of hidden, later rows of the gradient of the norm's weight
-	bias     operand    // rows of the gradient of a LayerNorm's bias
-	teacher  rows       // [predictions x Hidden] hidden states of the teacher
-	taughtBy choice     // head of the teacher
-	memory   buffer     // buffer of teacher
+	position  []int      // row in the batch of each counted prediction
+	target    []int32    // next token
+	blocks    []rowBlock // runs of predictions; only row and n are set
+	hidden    operand    // [predictions x Hidden] normed residual stream
+	grad      operand    // gradient of hidden, later rows of the gradient of the norm's weight
+	inputGrad activation // gradient of hidden
+	bias      operand    // rows of the gradient of a LayerNorm's bias
+	teacher   rows       // [predictions x Hidden] hidden states of the teacher
+	taughtBy  choice     // head of the teacher
+	memory    buffer     // buffer of teacher
 
 	// For each prediction: the model at temperature 1, and model and teacher at the temperature of
 	// the loss.
@@ -48,7 +50,7 @@ type headBackward struct {
 // begin checks the loss and finds the counted predictions.
 func (h *headBackward) begin(g *backward, loss Loss) error {
 	h.g, h.choice, h.hasTeacher = g, g.plan.head, loss.Teacher != nil
-	h.temperature, h.mix = loss.Temperature, loss.Mix
+	h.temperature, h.mix, h.probe = loss.Temperature, loss.Mix, loss.probe
 	if h.temperature == 0 {
 		h.temperature = 1
 	}
@@ -165,11 +167,19 @@ func (h *headBackward) run(down bool) (LossValue, error) {
 	h.grad.reset(len(h.position), hidden)
 	err := h.each(func(r rowBlock, _ *scratch) {
 		for i := r.row; i < r.row+r.n; i++ {
-			g.m.norm.apply(h.hidden.row(i), g.b.x[h.position[i]*hidden:][:hidden])
+			if g.m.norm.apply(h.hidden.row(i), g.b.x[h.position[i]*hidden:][:hidden]); h.choice.inputs != nil {
+				h.choice.inputs.Round(h.hidden.row(i))
+			}
 		}
 	})
 	if err != nil {
 		return LossValue{}, err
+	}
+	if h.probe {
+		if err := h.runProbe(); err != nil {
+			return LossValue{}, err
+		}
+		return LossValue{}, h.normGrad()
 	}
 	first, backward := h.sum, false
 	if !h.hasTeacher && (down || h.draw != 0) {
@@ -214,6 +224,7 @@ func (h *headBackward) run(down bool) (LossValue, error) {
 		return LossValue{}, fault.NotFinite("engine: the loss is NaN or infinite")
 	}
 	if !down {
+		h.inputGrad.reset(0, hidden)
 		return v, nil
 	}
 	return v, h.normGrad()
@@ -223,6 +234,8 @@ func (h *headBackward) run(down bool) (LossValue, error) {
 func (h *headBackward) normGrad() error {
 	g, hidden := h.g, h.g.m.config.Hidden
 	g.dy.clear()
+	h.inputGrad.reset(h.grad.n, hidden)
+	copy(h.inputGrad.data, h.grad.data)
 	norm := &g.m.norm
 	if norm.bias != nil {
 		h.bias.reset(len(h.position), hidden)

@@ -167,3 +167,26 @@ func (o *operand) product(first, n int, w *panels, x rows, accumulate bool) {
 		}
 	}
 }
+
+// addOuter adds aᵀ·b to dst, [a.cols x b.cols].
+func (m *Model) addOuter(dst []float32, a, b *operand) {
+	left, right := a.left(m), b.right(m)
+	m.pool.Run(ceil(a.cols, gramRows)/gramRows, func(i int) {
+		first := i * gramRows
+		for c, w := range right {
+			w.product(dst[first*b.cols:], b.cols, left.from(c*a.cols+first), min(gramRows, a.cols-first), 0, w.count(), true)
+		}
+	})
+}
+
+// addSquare adds the upper half of xᵀ·x to dst, [n x n], for the n columns of x from column from
+// on, a multiple of panelRows. So is n, unless these are the last columns.
+func (m *Model) addSquare(dst []float32, x *operand, from, n int) {
+	left, right := x.left(m), x.right(m)
+	m.pool.Run(ceil(n, gramRows)/gramRows, func(i int) {
+		first := i * gramRows
+		for c, w := range right {
+			w.product(dst[first*n+first:], n, left.from(c*x.cols+from+first), min(gramRows, n-first), (from+first)/panelRows, ceil(from+n, panelRows)/panelRows, true)
+		}
+	})
+}

@@ -71,7 +71,9 @@ func (m *Model) finish(ctx context.Context, b *batch, f *output) error {
 		for i := r.row; i < r.row+predicting(b, r); i++ {
 			f.sums[i], f.out[i] = logSum{}, prediction{}
 			f.hidden.set(i, hidden, &s.in, func(row []float32) {
-				m.norm.apply(row, b.x[i*hidden:][:hidden])
+				if m.norm.apply(row, b.x[i*hidden:][:hidden]); f.head.inputs != nil {
+					f.head.inputs.Round(row)
+				}
 			})
 		}
 	})

@@ -38,15 +38,21 @@ func (in *input) of(w *panels) rows {
 	}
 	r := &in.s.rounded[in.used]
 	in.used++
-	cols := w.shape()[1]
-	r.by, r.rows = w.inputs, in.m.rows(&r.memory, blockRows, cols)
-	for i := range in.n {
-		r.rows.set(i, cols, &r.memory, func(row []float32) {
-			in.rows.read(i, row)
-			r.by.Round(row)
+	r.by, r.rows = w.inputs, in.m.roundRows(in.rows, in.n, w.shape()[1], w.inputs, &r.memory)
+	return r.rows
+}
+
+// roundRows returns n rows of x as a module reads them that rounds its inputs, in the memory of a
+// buffer.
+func (m *Model) roundRows(x rows, n, cols int, by model.Rounding, memory *buffer) rows {
+	out := m.rows(memory, max(n, blockRows), cols)
+	for i := range n {
+		out.set(i, cols, memory, func(row []float32) {
+			x.read(i, row)
+			by.Round(row)
 		})
 	}
-	return r.rows
+	return out
 }
 
 // read copies row i to dst as float32.

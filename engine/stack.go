@@ -33,6 +33,10 @@ func (m *Model) expertPart(c choice, first, n int, transposed bool, s *scratch) 
 
 // expertTimes sets y to the products of the rows x with matrix e of a stack.
 func (m *Model) expertTimes(y *operand, x rows, c choice, e int, s *scratch) error {
+	if c.inputs != nil {
+		_, cols := c.weights.Shape()
+		x = m.roundRows(x, y.n, cols, c.inputs, &s.input)
+	}
 	for at := 0; at < y.cols; at += expertRows {
 		w, err := m.expertPart(c, e*y.cols+at, min(expertRows, y.cols-at), false, s)
 		if err != nil {

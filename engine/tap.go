@@ -23,6 +23,10 @@ type tap struct {
 	grams    []Gram // that the inputs are for
 	f32      [maxInputs][]float32
 	bf16     [maxInputs][]uint16
+
+	// If plain is not nil, it takes one input row by row, and nothing is packed.
+	plain *activation
+	only  int
 }
 
 // tap returns the model's tap, prepared for a batch and the inputs of grams.
@@ -62,6 +66,12 @@ func (t *tap) record(input int, r rowBlock, i, first int, part []float32) {
 	if t == nil {
 		return
 	}
+	if t.plain != nil {
+		if input == t.only {
+			copy(t.plain.row(r.row + i)[first:], part)
+		}
+		return
+	}
 	at := t.start[r.window] + r.first + i
 	if t.numerics == Exact {
 		for j := 0; j < len(part); j += panelRows {
@@ -83,7 +93,7 @@ func (t *tap) record(input int, r rowBlock, i, first int, part []float32) {
 // recordExpert adds the inputs of an expert to its sums, in float32 in both numerics. One thread at
 // a time may do so for an expert. A nil tap does nothing.
 func (t *tap) recordExpert(input, expert int, x *operand, s *scratch) {
-	if t == nil {
+	if t == nil || t.grams[input].Experts == nil {
 		return
 	}
 	g := &t.grams[input]

@@ -59,6 +59,7 @@ func (a *Activities) Register(r worker.ActivityRegistry) {
 	for name, f := range map[string]any{
 		workflows.ActivityPrepare: a.Prepare, workflows.ActivityBuildLevels: a.BuildLevels, workflows.ActivityAdvance: a.Advance, workflows.ActivityMeasureCosts: a.MeasureCosts, workflows.ActivityPick: a.Pick,
 		workflows.ActivityEvaluate: a.Evaluate, workflows.ActivityFinalists: a.Finalists, workflows.ActivityReport: a.Report, workflows.ActivityWriteFiles: a.WriteFiles,
+		workflows.ActivityPlanRefining: a.PlanRefining, workflows.ActivityRefine: a.Refine,
 		workflows.ActivityPrepareFinetune: a.PrepareFinetune, workflows.ActivityTrain: a.Train, workflows.ActivityFinishFinetune: a.FinishFinetune,
 		workflows.ActivityShareTraining: a.ShareTraining, workflows.ActivityCollectTraining: a.CollectTraining,
 		workflows.ActivityHeal: a.Heal, workflows.ActivityScoreHealed: a.ScoreHealed, workflows.ActivityShareHealed: a.ShareHealed, workflows.ActivityMeasureHealed: a.MeasureHealed,
@@ -150,6 +151,39 @@ func endingSoon(ctx context.Context, report Reporter) Reporter {
 	}
 }
 
+// PlanRefining is [Workbench.PlanRefining].
+func (a *Activities) PlanRefining(ctx context.Context, in payload.PlanRefiningInput) (payload.PlanRefiningResult, error) {
+	return withHeartbeat(ctx, a, in, func(ctx context.Context, in payload.PlanRefiningInput, report Reporter) (out payload.PlanRefiningResult, err error) {
+		if err := a.collect(in.Folder); err != nil {
+			return out, err
+		}
+		if out, err = a.bench.PlanRefining(ctx, in, report); err == nil && out.Next != nil {
+			out.Shared, err = a.bench.link.SendRefining(ctx, in.Folder, out.Next.Number)
+		}
+		return out, err
+	})
+}
+
+// Refine is [Workbench.Refine].
+func (a *Activities) Refine(ctx context.Context, in payload.RefineInput) (payload.RefineResult, error) {
+	return withHeartbeat(ctx, a, in, func(ctx context.Context, in payload.RefineInput, report Reporter) (out payload.RefineResult, err error) {
+		if in.Folder, err = a.bench.link.Visit(ctx, in.Folder, in.Shared); err != nil {
+			return out, err
+		}
+		out, err = a.bench.Refine(ctx, in, report)
+		return out, errors.Join(err, a.bench.link.FlushBanks())
+	})
+}
+
+// collect copies the scores that a report needs from other machines.
+func (a *Activities) collect(folder string) error {
+	last, err := rundir.LastStep(folder)
+	if err != nil {
+		return err
+	}
+	return a.bench.link.Collect(folder, rundir.StepFile(last), jobdir.Final)
+}
+
 // Finalists is [Workbench.Finalists].
 func (a *Activities) Finalists(ctx context.Context, in payload.FinalistsInput) (payload.FinalistsResult, error) {
 	return withHeartbeat(ctx, a, in, func(ctx context.Context, in payload.FinalistsInput, report Reporter) (out payload.FinalistsResult, err error) {
@@ -166,11 +200,7 @@ func (a *Activities) Finalists(ctx context.Context, in payload.FinalistsInput) (
 // Report is [Workbench.Report].
 func (a *Activities) Report(ctx context.Context, in payload.ReportInput) (payload.ReportResult, error) {
 	return withHeartbeat(ctx, a, in, func(ctx context.Context, in payload.ReportInput, report Reporter) (payload.ReportResult, error) {
-		last, err := rundir.LastStep(in.Folder)
-		if err == nil {
-			err = a.bench.link.Collect(in.Folder, rundir.StepFile(last), jobdir.Final)
-		}
-		if err != nil {
+		if err := a.collect(in.Folder); err != nil {
 			return payload.ReportResult{}, err
 		}
 		return a.bench.Report(ctx, in, report)

@@ -76,6 +76,12 @@ func (w *Workbench) Advance(ctx context.Context, in payload.AdvanceInput, report
 			return out, err
 		}
 	case errors.Is(err, fs.ErrNotExist):
+		if in.Step < 0 {
+			if out.Done, err = r.SkipsSteps(in.Budget); out.Done || err != nil {
+				out.Ended = payload.EndedPrices
+				return out, err
+			}
+		}
 		trials = optimizer.Ask(in.Budget)
 	default:
 		return out, err

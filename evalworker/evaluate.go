@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/remote"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -19,6 +20,7 @@ type pendingTrial struct {
 	number    int // in the ask
 	candidate search.Candidate
 	levels    level.Assignment
+	refined   *bank.Bank   // that has the levels in place of the run's; nil: none
 	windows   []int        // indices in the part of the text
 	slope     bool         // the slope is asked for as well
 	final     bool         // on held-out text: it answers the questions of the job's task as well
@@ -54,7 +56,7 @@ func (w *Workbench) Evaluate(ctx context.Context, in payload.EvaluateInput, repo
 	}
 	var todo []*pendingTrial
 	for i, t := range a.Trials[in.From:in.To] {
-		_, digest, err := r.Identify(t, part)
+		phenotype, digest, err := r.IdentifyIn(a, t, part)
 		if err != nil {
 			return out, err
 		}
@@ -79,6 +81,11 @@ func (w *Workbench) Evaluate(ctx context.Context, in payload.EvaluateInput, repo
 		}
 		n := &pendingTrial{number: in.From + i, candidate: t.Candidate, windows: t.Windows, slope: t.Slope, final: a.Part == rundir.PartHeldOut}
 		n.levels = r.Assignment(t.Candidate)
+		if header, ok := a.Refined[phenotype]; ok {
+			if n.refined, err = w.host.OpenBank(r.RefinedDir(header), header); err != nil {
+				return out, err
+			}
+		}
 		n.score = readPartial(r, digest, part.Pick(t.Windows).Numbers)
 		todo = append(todo, n)
 	}

@@ -21,8 +21,9 @@ import (
 
 // writtenFile is the model that a file of the run was written from.
 type writtenFile struct {
-	Levels string `json:"levels"`          // as in front.json
-	Delta  string `json:"delta,omitempty"` // SHA-256 of the fine-tuning
+	Levels  string `json:"levels"`            // as in front.json
+	Delta   string `json:"delta,omitempty"`   // SHA-256 of the fine-tuning
+	Refined string `json:"refined,omitempty"` // bank of the refined levels
 	// Measured is set if the model card has held-out scores: a first file is written before there
 	// are any.
 	Measured bool `json:"measured,omitempty"`
@@ -30,6 +31,20 @@ type writtenFile struct {
 	Bytes int64 `json:"bytes,omitempty"`
 	// Trial says how a GGUF file did in llama.cpp; nil in runs of earlier versions.
 	Trial *writer.Trial `json:"trial,omitempty"`
+}
+
+// weightsOf returns what identifies the weights of a model in its file.
+func weightsOf(m front.Model) writtenFile {
+	f := writtenFile{Levels: m.Levels, Delta: m.DeltaDigest}
+	if m.Refined != nil {
+		f.Refined = m.Refined.Bank
+	}
+	return f
+}
+
+// holds reports whether a file has the weights of a model.
+func (f writtenFile) holds(m front.Model) bool {
+	return writtenFile{Levels: f.Levels, Delta: f.Delta, Refined: f.Refined} == weightsOf(m)
 }
 
 // WriteFiles writes the files that the reported front names into the run folder, unless they are
@@ -55,13 +70,17 @@ func (w *Workbench) WriteFiles(ctx context.Context, in payload.WriteFilesInput, 
 		}
 		path := filepath.Join(in.Folder, f.Path)
 		file := payload.File{Path: path, ID: m.ID, Bytes: m.Bytes}
-		want := writtenFile{Levels: m.Levels, Delta: m.DeltaDigest, Measured: m.HeldOut != nil}
+		if m.Refined != nil {
+			file.Refined = m.Refined.Tokens
+		}
+		want := weightsOf(m)
+		want.Measured = m.HeldOut != nil
 		_, err = os.Stat(path)
 		has, known := written[f.Path]
 		want.Bytes, want.Trial = has.Bytes, has.Trial
 		switch {
 		case err != nil:
-		case known && (has == want || has.Measured && has.Levels == want.Levels && has.Delta == want.Delta), !known && !front.ListsFiles(): // earlier versions did not say from what they wrote
+		case known && (has == want || has.Measured && has.holds(m)), !known && !front.ListsFiles(): // earlier versions did not say from what they wrote
 			out.Files = append(out.Files, file)
 			continue
 		// A run begins only where neither the file nor a card is, or where the same job wrote them
@@ -108,20 +127,17 @@ func TrialOf(folder, name string) *writer.Trial {
 func Wrote(folder string, f front.File, m front.Model) bool {
 	var written map[string]writtenFile
 	err := durable.ReadJSON(filepath.Join(folder, jobdir.Files), &written)
-	return err == nil && written[f.Path].Levels == m.Levels && written[f.Path].Delta == m.DeltaDigest
+	return err == nil && written[f.Path].holds(m)
 }
 
 // WroteBefore reports whether the model at path, a file or a folder, has a card that says that a
 // run of the same job wrote it. Such a run was removed, without its models, and may take their
 // place when it is done again.
 func WroteBefore(path string, job jobs.Run) bool {
-	command, err := job.CommandLine()
-	if err == nil && writer.MadeBy(path, command) {
-		return true
-	}
-	was := job.Device
-	job.Device = "" // before there was a default
-	return was == jobs.DeviceAny && WroteBefore(path, job)
+	return slices.ContainsFunc(append(job.Earlier(), job), func(job jobs.Run) bool {
+		command, err := job.CommandLine()
+		return err == nil && writer.MadeBy(path, command)
+	})
 }
 
 // writeFile exports a point in the form that the runtime of the job loads. The numerics of the

@@ -242,6 +242,9 @@ func (w *Workbench) scoreHealed(ctx context.Context, r *rundir.Run, s *evaluator
 		return h, scored, err
 	}
 	candidate, more, err := delta.Apply(s, candidates[0])
+	if err == nil && r.Prepared.AsLlamaCpp {
+		candidate, err = s.AsLlamaCpp(candidate, levels)
+	}
 	if err != nil {
 		return h, scored, err
 	}

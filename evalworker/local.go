@@ -52,6 +52,11 @@ func (l *local) run(ctx context.Context, budget int64) (payload.ReportResult, er
 	if err != nil {
 		return payload.ReportResult{}, err
 	}
+	if job.Refines() {
+		if err := l.refine(ctx); err != nil {
+			return payload.ReportResult{}, err
+		}
+	}
 	fin, err := l.bench.Finalists(ctx, payload.FinalistsInput{Folder: l.folder, Step: at, Groups: true}, l.reporter(workflows.ActivityFinalists))
 	if err != nil {
 		return payload.ReportResult{}, err
@@ -130,6 +135,22 @@ func (l *local) search(ctx context.Context, step int, budget int64, advanced fun
 			return step, err
 		}
 		step = adv.Step
+	}
+}
+
+// refine refines the answers once.
+func (l *local) refine(ctx context.Context) error {
+	ask := payload.PlanRefiningInput{Folder: l.folder}
+	for {
+		plan, err := l.bench.PlanRefining(ctx, ask, l.reporter(workflows.ActivityPlanRefining))
+		if err != nil || plan.Next == nil {
+			return err
+		}
+		res, err := l.bench.Refine(ctx, payload.RefineInput{Folder: l.folder, Number: plan.Next.Number}, l.reporter(workflows.ActivityRefine))
+		if err != nil {
+			return err
+		}
+		ask.Judged, ask.Verdict = plan.Next.Number, res.Verdict
 	}
 }
 

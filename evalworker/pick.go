@@ -36,14 +36,9 @@ func (w *Workbench) Pick(ctx context.Context, in payload.PickInput, report Repor
 	if err != nil {
 		return out, err
 	}
-	costs := r.Costs.Costs()
 	for _, c := range first {
-		sum := 0.0
-		for u, l := range c {
-			sum += costs[u][l]
-		}
 		out.Answers = append(out.Answers, payload.FrontRow{ID: front.PointID(r.Space.Phenotype(c)), Bytes: r.Space.Bytes(c), Bits: r.Space.BitsPerWeight(c),
-			Scores: objective.Scores[float64]{KL: sum}})
+			Scores: objective.Scores[float64]{KL: r.Price(c)}})
 	}
 	a, err := r.ReadAsk(jobdir.First)
 	if err != nil {

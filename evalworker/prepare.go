@@ -36,6 +36,9 @@ func (w *Workbench) Prepare(ctx context.Context, in payload.PrepareInput, report
 	if err != nil {
 		return out, err
 	}
+	if err := o.ChooseFold(ctx, r); err != nil {
+		return out, err
+	}
 	p, space := &r.Prepared, r.Space
 	var questions []byte
 	if job.Task != "" {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/host"
+	"github.com/paretopress/paretopress/evalworker/refine"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/level"
@@ -16,12 +17,34 @@ import (
 )
 
 // Restore builds again what the bank of a run lacks of a point, as it does once somebody has
-// removed the bank. name is one that [front.Front.Lookup] takes.
+// removed the bank, and refines it again if its refined levels are gone. name is one that
+// [front.Front.Lookup] takes.
 func (w *Workbench) Restore(ctx context.Context, folder, name string, report Reporter) error {
 	p, err := score.FindPoint(folder, name)
 	if err != nil {
 		return err
 	}
+	if p.Refining == nil {
+		return w.restoreLevels(ctx, p, report)
+	}
+	b, err := p.Bank(w.host)
+	if err != nil {
+		return err
+	}
+	for unit, l := range p.Run.Assignment(p.Refining.Candidate) {
+		if !l.Calibrated() || b.Has(unit, l.Weights().String()) {
+			continue
+		}
+		if err = w.restoreLevels(ctx, p, report); err == nil {
+			_, err = refine.Do(ctx, w.host, p.Run, p.Number, 0, report)
+		}
+		break
+	}
+	return err
+}
+
+// restoreLevels is [Workbench.Restore] for the levels as the search had them.
+func (w *Workbench) restoreLevels(ctx context.Context, p *score.Point, report Reporter) error {
 	r := p.Run
 	b, err := w.host.Bank(r)
 	if err != nil || b == nil {
@@ -32,7 +55,7 @@ func (w *Workbench) Restore(ctx context.Context, folder, name string, report Rep
 		return err
 	}
 	c := s.Config()
-	levels, err := evaluator.ReadNames(filepath.Join(folder, filepath.FromSlash(p.Config)), c, b)
+	levels, err := evaluator.ReadNames(filepath.Join(r.Folder, filepath.FromSlash(p.Config)), c, b)
 	w.host.Pool.Release(s)
 	if err != nil {
 		return err

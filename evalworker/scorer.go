@@ -10,6 +10,7 @@ import (
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/level"
@@ -78,11 +79,11 @@ const (
 )
 
 // group returns how many trials, from the first on, to score together. They have the same windows
-// and have been scored on the same number of them.
+// and bank, and have been scored on the same number of them.
 func (g *scorer) group(todo []*pendingTrial) int {
 	most := min(g.affordable(1), groupSize, len(todo))
 	n := 1
-	for n < most && slices.Equal(todo[n].windows, todo[0].windows) && todo[n].done() == todo[0].done() {
+	for n < most && slices.Equal(todo[n].windows, todo[0].windows) && todo[n].done() == todo[0].done() && todo[n].refined == todo[0].refined {
 		n++
 	}
 	return n
@@ -100,7 +101,7 @@ func (g *scorer) score(ctx context.Context, group []*pendingTrial) error {
 	for i, t := range group {
 		levels[i] = t.levels
 	}
-	candidates, err := g.slot.Variants(levels, g.bank)
+	candidates, err := host.Variants(g.run, g.slot, levels, cmp.Or(group[0].refined, g.bank))
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/score"
@@ -22,7 +23,7 @@ func (g *scorer) differentiate(ctx context.Context, t *pendingTrial) error {
 	if err != nil {
 		return err
 	}
-	variants, err := by.Variants([]level.Assignment{t.levels}, g.bank)
+	variants, err := host.Variants(g.run, by, []level.Assignment{t.levels}, g.bank)
 	if err != nil {
 		return err
 	}
@@ -72,7 +73,7 @@ func (g *scorer) differentiate(ctx context.Context, t *pendingTrial) error {
 
 // scoreAll adds the scores of a trial on all its windows. Only a failure is stored.
 func (g *scorer) scoreAll(ctx context.Context, t *pendingTrial) error {
-	variants, err := g.slot.Variants([]level.Assignment{t.levels}, g.bank)
+	variants, err := host.Variants(g.run, g.slot, []level.Assignment{t.levels}, g.bank)
 	if err != nil {
 		return err
 	}

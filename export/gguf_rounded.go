@@ -102,6 +102,9 @@ func sourceParts(ck *model.Checkpoint, changes map[string]change, o GGUFOptions)
 			if ck.GGUFPath() == "" {
 				t.content = converted{ck, from.Name}
 			}
+			if folded, err := ck.Tensor(from.Name); err == nil && folded.Folded() {
+				t.content = floatRows{name: from.Name, weights: folded.Weights()}
+			}
 			if unit, ok := units[from.Name]; ok {
 				t.unit, t.module, t.level = unit, unit, level.Level{}.String()
 				if c, ok := left[unit]; ok {

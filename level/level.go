@@ -222,6 +222,15 @@ func InputsOf(format string) model.Rounding {
 	return nil
 }
 
+// KernelInputs returns how llama.cpp rounds the inputs of a matrix at the level on a CPU; nil if it
+// has none of ggml's quantized types.
+func (l Level) KernelInputs() model.Rounding {
+	if t, ok := l.GGML(); ok {
+		return quant.InputsOfGGML(t)
+	}
+	return nil
+}
+
 // Weights returns the level that stores the same weights and does not round inputs: the one that a
 // bank has.
 func (l Level) Weights() Level {

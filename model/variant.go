@@ -16,7 +16,7 @@ type Replacement struct {
 	// Bias replaces the bias of a module whose weights have fewer rows than the model's, or the same
 	// rows in another order. nil: the model's bias.
 	Bias []float32
-	// Inputs rounds the inputs of the module; nil: they are not rounded.
+	// Inputs rounds the inputs of the module or the head; nil: they are not rounded.
 	Inputs Rounding
 	// Layers has, of a unit of the cache, what rounds each block's part of it, in place of Inputs. It
 	// follows from Name and Source.

@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"cmp"
 	"fmt"
 
 	"go.temporal.io/sdk/temporal"
@@ -9,10 +10,10 @@ import (
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
-// Compress carries out a whole run: it prepares the folder, builds the bank, searches, scores the
-// finalists on held-out text, heals points of the front if the job asks for it, and reports. It
-// resumes from what the folder holds. If it is cancelled or fails, it still derives the front from
-// the scores so far. Its input may be a [payload.Submission] too.
+// Compress carries out a whole run: it prepares the folder, builds the bank, searches, refines the
+// answers, scores the finalists on held-out text, heals points of the front if the job asks for it,
+// and reports. It resumes from what the folder holds. If it is cancelled or fails, it still derives
+// the front from the scores so far. Its input may be a [payload.Submission] too.
 func Compress(ctx workflow.Context, in payload.RunInput) (payload.RunResult, error) {
 	if in.Folder == "" && in.Job == "" {
 		return payload.RunResult{}, temporal.NewNonRetryableApplicationError(`the workflow has no input; want a job, such as {"model": "builtin", "size": "2MB"}`, ErrBadSpec, nil)
@@ -55,7 +56,7 @@ type pipeline struct {
 // take sets the input of a run that has not done anything yet.
 func (p *pipeline) take(in payload.RunInput) {
 	p.in, p.control.Budget = in, p.control.Budget+in.Budget // which may have been extended during the intake
-	p.status = payload.Status{Folder: in.Folder, Phase: payload.PhasePrepare, Model: in.Model, Space: in.Space, Time: in.Time, Heals: in.Heal != ""}
+	p.status = payload.Status{Folder: in.Folder, Phase: payload.PhasePrepare, Model: in.Model, Space: in.Space, Time: in.Time, Heals: in.Heal != "", Refines: in.Refine}
 	p.batches = batches{ // of the finalists, which are scored even after a stop of the search
 		folder: in.Folder, tuning: in.Tuning,
 		paused:  func() bool { return p.control.Paused },
@@ -115,7 +116,7 @@ func (p *pipeline) run(ctx workflow.Context) (payload.RunResult, error) {
 	if err := p.early(ctx); err != nil {
 		return payload.RunResult{}, err
 	}
-	end := p.refresh(ctx)
+	began, end := workflow.Now(ctx), p.refresh(ctx)
 	st, err := p.searchAll(ctx)
 	if end(); err != nil {
 		return payload.RunResult{}, err
@@ -125,6 +126,13 @@ func (p *pipeline) run(ctx workflow.Context) (payload.RunResult, error) {
 		if err := p.early(ctx); err != nil {
 			return payload.RunResult{}, err
 		}
+	}
+	if p.in.Refine && !p.control.Stop {
+		ended, err := p.refine(ctx, began)
+		if err != nil {
+			return payload.RunResult{}, err
+		}
+		st.Ended, st.Control = cmp.Or(ended, st.Ended), p.control
 	}
 	if err := p.finalists(ctx, st.Step); err != nil {
 		return payload.RunResult{}, err
@@ -201,8 +209,12 @@ func (p *pipeline) searchAll(ctx workflow.Context) (payload.State, error) {
 			o.TypedSearchAttributes = temporal.NewSearchAttributes(AttributeModel.ValueSet(p.in.Model), AttributePhase.ValueSet(payload.PhaseSearch))
 		}
 		p.sent = st.Control.Seq
+		run := p.in
+		if run.Refine && run.Time > 0 {
+			run.Time = max(1, run.Time/payload.SearchShare)
+		}
 		var res payload.SearchResult
-		err := child(ctx, o, WorkflowSearch, payload.SearchInput{Run: p.in, State: st}, &res, func(f workflow.ChildWorkflowFuture) { p.child = f })
+		err := child(ctx, o, WorkflowSearch, payload.SearchInput{Run: run, State: st}, &res, func(f workflow.ChildWorkflowFuture) { p.child = f })
 		p.child = nil
 		if err != nil {
 			return st, err

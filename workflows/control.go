@@ -106,7 +106,7 @@ func (p *pipeline) mayExtend(in payload.ExtendInput) error {
 	if in.Tokens > math.MaxInt64-p.control.Budget {
 		return fmt.Errorf("cannot extend by %d tokens: the budget would overflow", in.Tokens)
 	}
-	if p.status.Phase == payload.PhaseFinalists || p.status.Phase == payload.PhaseHeal {
+	if p.status.Phase == payload.PhaseFinalists || p.status.Phase == payload.PhaseHeal || p.status.Phase == payload.PhaseRefine || p.status.Refinings != nil {
 		return errors.New("cannot extend: the search is over; run again with --resume and a larger --budget")
 	}
 	return p.over("extend")

@@ -66,6 +66,8 @@ const (
 	ActivityPick         = "Pick"
 	ActivityAdvance      = "Advance"
 	ActivityEvaluate     = "Evaluate"
+	ActivityPlanRefining = "PlanRefining"
+	ActivityRefine       = "Refine"
 	ActivityFinalists    = "Finalists"
 	ActivityReport       = "Report"
 	ActivityWriteFiles   = "WriteFiles"

@@ -36,7 +36,7 @@ func activity(ctx workflow.Context, t payload.Tuning, name, summary string, atte
 // run folder.
 func InPool(name string) bool {
 	switch name {
-	case ActivityBuildLevels, ActivityMeasureCosts, ActivityEvaluate, ActivityMeasureHealed,
+	case ActivityBuildLevels, ActivityMeasureCosts, ActivityEvaluate, ActivityRefine, ActivityMeasureHealed,
 		ActivityPrepareFinetune, ActivityTrain, ActivityFinishFinetune:
 		return true
 	}

@@ -45,6 +45,12 @@ func runPage(in payload.RunInput, s payload.Status) string {
 	if s.Search != nil {
 		b.WriteString("- search: workflow `" + SearchID(in.ID) + "`, " + counters(s) + "\n")
 	}
+	for _, r := range s.Refinings {
+		b.WriteString("- refining: " + r.String() + "\n")
+	}
+	if s.NotRefined != "" {
+		b.WriteString("- refining: " + s.NotRefined + "\n")
+	}
 	if h := s.Healing; h != nil {
 		b.WriteString("- healing: " + h.String())
 		if h.Flow != "" {
@@ -76,6 +82,9 @@ func bankPage(in payload.BankInput, sum payload.BankResult, done int) string {
 
 // phaseLine lists the phases of a run with the current one in bold.
 func phaseLine(s payload.Status) string {
+	if s.Refines {
+		return phases(s, payload.PhasePrepare, payload.PhaseBank, payload.PhaseSearch, payload.PhaseRefine, payload.PhaseFinalists, payload.PhaseReport, payload.PhaseDone)
+	}
 	if s.Healing != nil {
 		return phases(s, payload.PhasePrepare, payload.PhaseBank, payload.PhaseSearch, payload.PhaseFinalists, payload.PhaseHeal, payload.PhaseReport, payload.PhaseDone)
 	}

@@ -146,6 +146,12 @@ type Gradient interface {
 	RowChanges(rows []int, base model.Weights, levels []model.Weights) ([]RowChange, error)
 }
 
+// InputGradient is a [Gradient] that also knows what it costs to round the module's inputs, as
+// [engine.Product.InputCost] does.
+type InputGradient interface {
+	InputCost(rows []int, base model.Weights, by model.Rounding) (float64, error)
+}
+
 // HasOwnGrams is [engine.HasOwnGrams], which all evaluators follow.
 func HasOwnGrams(e model.Experts, cols, tokens int) bool { return engine.HasOwnGrams(e, cols, tokens) }
 

@@ -23,6 +23,9 @@ func (s *Slot) OpenBank(dir string) (*bank.Bank, error) {
 		b.Close()
 		return nil, fmt.Errorf("--bank %s: %w", dir, err)
 	}
+	if b.Header().Fold != s.Key.Fold {
+		return nil, errors.Join(fault.Job("--bank %s: its levels are for the model with scales folded in", dir), b.Close())
+	}
 	return b, nil
 }
 

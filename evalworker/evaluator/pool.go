@@ -45,6 +45,8 @@ type Key struct {
 	// Teacher and TeacherDigest are the same for the model whose predictions the slot's
 	// [Slot.Teacher] has; empty: the slot's own. Both models must have the same head.
 	Teacher, TeacherDigest string
+	// Fold has the scales that are folded into the model, see [model.Fold.String]; empty: none.
+	Fold string
 }
 
 // matches reports whether a slot with key k has the model that is wanted. Empty digests stand for
@@ -137,7 +139,7 @@ func (p *Pool) load(key Key, path, teacher string) (*Slot, error) {
 		p.unload(p.idle[0])
 		p.idle = p.idle[1:]
 	}
-	s, err := p.slot(Key{Ref: key.Ref, Digest: key.Digest, Numerics: key.Numerics, Evaluator: key.Evaluator}, path, p.cache, nil)
+	s, err := p.slot(Key{Ref: key.Ref, Digest: key.Digest, Numerics: key.Numerics, Evaluator: key.Evaluator, Fold: key.Fold}, path, p.cache, nil)
 	if err != nil || key.Teacher == "" {
 		return s, err
 	}
@@ -160,7 +162,7 @@ func (p *Pool) Differentiable(s *Slot) (*Slot, error) {
 	defer p.mu.Unlock()
 	if s.engine == nil {
 		var err error
-		if s.engine, err = p.slot(Key{Ref: s.Key.Ref, Digest: s.Key.Digest, Numerics: s.Key.Numerics}, "", p.cache, nil); err != nil {
+		if s.engine, err = p.slot(Key{Ref: s.Key.Ref, Digest: s.Key.Digest, Numerics: s.Key.Numerics, Fold: s.Key.Fold}, "", p.cache, nil); err != nil {
 			return nil, err
 		}
 	}
@@ -202,15 +204,10 @@ func (p *Pool) slot(key Key, path string, cache int64, student *model.Checkpoint
 	if err != nil {
 		return nil, err
 	}
-	view := ck.Checkpoint
-	if student != nil {
-		if err = canTeach(view, student); err == nil {
-			view, err = view.WithVocab(student.Config().Vocab)
-		}
-		if err != nil {
-			p.closeUnused(ck)
-			return nil, err
-		}
+	view, err := viewOf(ck.Checkpoint, key, student)
+	if err != nil {
+		p.closeUnused(ck)
+		return nil, err
 	}
 	loaded, err := load(view, LoadOptions{Threads: p.threads, Numerics: key.Numerics, Cache: cache, Teachers: p.teachers.limit})
 	if err != nil {
@@ -221,6 +218,25 @@ func (p *Pool) slot(key Key, path string, cache int64, student *model.Checkpoint
 	key.Digest = ck.digest
 	return &Slot{Evaluator: loaded, Key: key, Checkpoint: view, Threads: p.threads, file: ck, teachers: p.teachers,
 		levels: map[string]model.Replacement{}, importance: map[string][]float64{}}, nil
+}
+
+// viewOf returns a checkpoint with the scales of a key or, unless student is nil, as that model's
+// teacher.
+func viewOf(ck *model.Checkpoint, key Key, student *model.Checkpoint) (*model.Checkpoint, error) {
+	if student != nil {
+		if err := canTeach(ck, student); err != nil {
+			return nil, err
+		}
+		return ck.WithVocab(student.Config().Vocab)
+	}
+	if key.Fold != "" && key.Evaluator != "" {
+		return nil, fault.Job("--evaluator: the levels are for the model with scales folded in, which only %s computes; %s takes their exported file", Engine, key.Evaluator)
+	}
+	fold, err := model.ParseFold(key.Fold)
+	if err == nil {
+		ck, err = ck.WithFold(fold)
+	}
+	return ck, fault.Mark(fault.ErrJob, err)
 }
 
 // open returns the checkpoint of a key, whose file is at path. The caller holds p.mu.

@@ -61,10 +61,10 @@ func (s *Slot) Teacher(ctx context.Context, windows [][]int32, progress func()) 
 	if s.teacher != nil {
 		return s.teacher.Teacher(ctx, windows, progress)
 	}
-	t := s.teachers
+	t, digest := s.teachers, s.Digest()
 	keys := make([]teacherKey, len(windows))
 	for i, w := range windows {
-		keys[i] = teacherKey{s.Key.Digest, s.Config().Vocab, s.Key.Numerics, s.Key.Evaluator, WindowKey(w)}
+		keys[i] = teacherKey{digest, s.Config().Vocab, s.Key.Numerics, s.Key.Evaluator, WindowKey(w)}
 	}
 	found := make([]Teacher, len(windows))
 	if t.find(keys, found) {

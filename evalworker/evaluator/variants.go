@@ -76,6 +76,37 @@ func (s *Slot) AsRun(v model.Variant) (model.Variant, error) {
 	return out, nil
 }
 
+// AsLlamaCpp returns a variant that also rounds the inputs of all matrices in ggml's quantized
+// types, as llama.cpp does on a CPU. v has the levels, and perhaps a delta. Other evaluators than
+// [Engine] get v itself.
+func (s *Slot) AsLlamaCpp(v model.Variant, levels level.Assignment) (model.Variant, error) {
+	if s.Computes() != "" {
+		return v, nil
+	}
+	c, out := s.Config(), model.Variant{}
+	maps.Copy(out, v)
+	for _, m := range c.Matrices() {
+		if m.Block < 0 || m.Name == model.PerLayerEmbedding { // looked up
+			continue
+		}
+		r, replaced := v[m.Name]
+		l := levels[m.Name]
+		if !replaced {
+			t, err := s.Checkpoint.Tensor(m.Name)
+			if err != nil {
+				return nil, err
+			}
+			r = model.Replacement{Name: l.String(), Weights: t.Weights()}
+			l, _ = level.Parse(t.Type) // floating-point numbers have no level
+		}
+		if inputs := l.KernelInputs(); inputs != nil {
+			r.Inputs = inputs
+			out[m.Name] = r
+		}
+	}
+	return out, nil
+}
+
 // MadeLevels returns the levels that the last call of Variants used, by unit and name.
 func (s *Slot) MadeLevels() map[string]model.Replacement { return s.levels }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/evalworker/selftext"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // Forecast says what a run will take on this machine, without healing.
@@ -22,6 +23,7 @@ type Forecast struct {
 	Text    time.Duration `json:"text"`     // for the model to write a text
 	Levels  time.Duration `json:"levels"`   // to build the levels of the first answer, to price them and to write its files, unless the bank has them
 	Search  time.Duration `json:"search"`   // for the whole budget; a search often ends earlier
+	Refine  time.Duration `json:"refine"`   // to refine the answers: once, or for as long as the job's time lasts
 	HeldOut time.Duration `json:"held_out"` // to score the front and its baselines
 	// Disk is how many bytes the run stores until it has its first answer, beside that. DiskMost is
 	// the most that it can come to if the search asks for every level.
@@ -92,6 +94,9 @@ func Measure(ctx context.Context, h *host.Host, job jobs.Run) (Forecast, error) 
 	out.Levels += time.Duration(2*score.CheckWindows*len(job.Files())) * each
 	var searched int64
 	out.Search, searched = searchTime(job, each)
+	if evaluator.InEngine(s.Config()) {
+		out.Refine = refineTime(job, o.Split.Calibration.Len(), each)
+	}
 	models := 2*results.FrontFinalists + mostLevels(r) // with uniform baselines
 	if job.Target != "" {
 		models = 4*results.TargetFinalists + results.RandomBaselines
@@ -110,10 +115,34 @@ func Measure(ctx context.Context, h *host.Host, job jobs.Run) (Forecast, error) 
 // to score a window.
 func searchTime(job jobs.Run, each time.Duration) (took time.Duration, tokens int64) {
 	took = time.Duration(min(float64(job.Budget)/float64(job.SeqLen)*float64(each), float64(1<<62)))
-	if job.Time > 0 {
+	if job.Time > 0 && job.Refines() {
+		took = min(took, job.Time/payload.SearchShare)
+	} else if job.Time > 0 {
 		took = min(took, job.Time)
 	}
 	return took, min(job.Budget, int64(float64(took)/float64(max(each, 1))*float64(job.SeqLen)))
+}
+
+// The time to refine, in times of scoring as many tokens: for the gradients, which all answers share,
+// and for each answer.
+const (
+	gradientPasses = 2
+	refinePasses   = 4
+)
+
+// refineTime returns how long refining takes, given the windows that the job calibrates on and the
+// time to score one.
+func refineTime(job jobs.Run, windows int, each time.Duration) time.Duration {
+	switch {
+	case !job.Refines():
+		return 0
+	case job.Time > 0:
+		return job.Time
+	case job.Refine != jobs.RefineAuto:
+		windows = int(job.RefineTokens()) / job.SeqLen
+	}
+	answers := max(1, len(job.Sizes))
+	return each * time.Duration(windows*(gradientPasses+answers*refinePasses)+(1+2*answers)*jobs.MinWindows)
 }
 
 // mostLevels returns the greatest number of levels that a unit of a run has.

@@ -150,6 +150,7 @@ func (o Outlook) Forecast(job jobs.Run, s *search.Space) Forecast {
 	}
 	var searched int64
 	f.Search, searched = searchTime(job, o.Token*time.Duration(job.SeqLen))
+	f.Refine = refineTime(job, int(job.CalibrationTokens)/job.SeqLen, o.Token*time.Duration(job.SeqLen))
 	f.HeldOut = o.Token * time.Duration(results.TokenBudget(job, s, int(job.CalibrationTokens)/job.SeqLen, searched/4))
 	return f
 }

@@ -2,6 +2,7 @@ package front
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -93,6 +94,24 @@ type Compressed struct {
 	Bits    float64   `json:"bits_per_weight"`   // stored bits per weight of the units
 	Removed string    `json:"removed,omitempty"` // such as "3 of 12 sub-blocks"; see [search.Space.Removed]
 	HeldOut *Measured `json:"held_out"`          // null if not measured
+	// Refined is set if the levels were built again after the search. The point's files and HeldOut
+	// are then of that form; its scores in the search are not.
+	Refined *Refined `json:"refined,omitempty"`
+}
+
+// Refined describes the refined form of a model.
+type Refined struct {
+	Bank   string `json:"bank"`   // folder below the run folder that has the levels of Config
+	Tokens int64  `json:"tokens"` // that it was refined on
+	// Before and After are the KL divergences without and with refining, on some windows of the
+	// search.
+	Before float64 `json:"kl_before"`
+	After  float64 `json:"kl_after"`
+}
+
+// String says in a sentence without its end what refining has gained.
+func (r Refined) String() string {
+	return fmt.Sprintf("refined on %d tokens, which lowered the KL by %.0f %%", r.Tokens, 100*(1-r.After/r.Before))
 }
 
 // Point is a model on the front.

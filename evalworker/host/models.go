@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/level"
+	"github.com/paretopress/paretopress/model"
 )
 
 // Acquire is like [evaluator.Pool.Acquire], but where the key names no evaluator it takes llama.cpp
@@ -33,6 +36,9 @@ func (h *Host) Acquire(ctx context.Context, key evaluator.Key) (*evaluator.Slot,
 func ModelKey(r *rundir.Run) evaluator.Key {
 	key := evaluator.Key{Ref: r.Job.Model, Digest: r.Prepared.Model, Numerics: evaluator.MustParseNumerics(r.Prepared.Numerics),
 		Teacher: r.Job.Teacher, TeacherDigest: r.Prepared.Teacher}
+	if r.Prepared.Bank != nil {
+		key.Fold = r.Prepared.Bank.Fold
+	}
 	if r.Prepared.Evaluator != "" && r.Prepared.Evaluator != AnyLlama {
 		key.Evaluator = llama.Name
 	}
@@ -54,6 +60,17 @@ func (h *Host) Slot(ctx context.Context, r *rundir.Run) (*evaluator.Slot, error)
 		return nil, fault.Mark(fault.ErrChanged, fmt.Errorf("the run began with %s, whose scores cannot be compared with those of %s: --llama names a folder with libraries", r.Prepared.Evaluator, now))
 	}
 	return s, nil
+}
+
+// Variants is like [evaluator.Slot.Variants], and returns the variants as the run judges them.
+func Variants(r *rundir.Run, s *evaluator.Slot, all []level.Assignment, b *bank.Bank) ([]model.Variant, error) {
+	variants, err := s.Variants(all, b)
+	for i := 0; i < len(variants) && err == nil && r.Prepared.AsLlamaCpp; i++ {
+		if len(variants[i]) > 0 { // the original is what all others are measured from
+			variants[i], err = s.AsLlamaCpp(variants[i], all[i])
+		}
+	}
+	return variants, err
 }
 
 // AnyLlama is the evaluator of a run with a store whose candidates llama.cpp scores: the llama.cpp

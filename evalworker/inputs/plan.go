@@ -22,6 +22,7 @@ const CalibrationVersion = "dense/1"
 
 // Plan returns the run that an open job makes in a folder, before anything is written there, and
 // the levels that may come from its bank, by module. whole says that all of them are built first.
+// Scales to fold in are in it only if they are known: see [Opened.ChooseFold].
 func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string][]level.Level, err error) {
 	ck := o.Slot.Checkpoint
 	before, err := rundir.ReadPrepared(folder)
@@ -62,11 +63,17 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 			middle = append(middle, []byte(p.Experts))
 		}
 		p.Bank = o.BankHeader(edition, all, middle...)
+		if before != nil && before.Bank != nil {
+			p.Bank.Fold = before.Bank.Fold
+		} else if fold, known := o.knownFold(); known && o.folds(r) {
+			p.Bank.Fold = fold
+		}
 	}
 	if !whole {
 		// Where llama.cpp scores a listed model, it also calibrates and prices it.
 		p.Prices = price.VersionOf(before, r, !ck.Config().Listed() || p.Evaluator == "")
 	}
+	p.AsLlamaCpp = o.Job.Fold != "" && p.Prices == price.SamplesVersion
 	if p.OnDemand() {
 		p.Blocks = ck.Config().Layers
 	}

@@ -48,6 +48,9 @@ func Texts(h *host.Host, r *rundir.Run) (*bank.Bank, []Text, error) {
 	if m.gradients { // the engine computes them, whatever scores the candidates
 		numerics = r.Prepared.Numerics
 	}
+	if r.Prepared.AsLlamaCpp { // each module has the costs of its inputs too
+		numerics += " as llama.cpp"
+	}
 	for part := range slices.Chunk(all.Spread(m.windows), m.batch) {
 		batch := all.Pick(part)
 		texts = append(texts, Text{batch, durable.Digest([]byte(m.version+" "+numerics), batch.Encode())[:16]})

@@ -274,6 +274,11 @@ func sampledTable(r *rundir.Run, b *bank.Bank, texts []Text) (*search.Table, err
 				prices = ratiosOf(known[p.kind], base).from(prices, base)
 			}
 			addTo(sum.products, prices.products)
+			if r.Prepared.AsLlamaCpp && !p.base.Dense() {
+				if err := addInputPrices(sum.products, r.Levels[at], b, texts, module, predictions); err != nil {
+					return nil, err
+				}
+			}
 			addTo(sum.squares, prices.squares)
 			addTo(sum.errors, prices.errors)
 		}

@@ -207,5 +207,8 @@ func (s *Sampler) changes(ck *model.Checkpoint, module string, g evaluator.Gradi
 	for i, l := range levels {
 		out[l.String()] = sample.cost(changes[i])
 	}
+	if s.run.Prepared.AsLlamaCpp {
+		return out, addInputCosts(out, g.(evaluator.InputGradient), sample.rows, base)
+	}
 	return out, nil
 }

@@ -10,7 +10,9 @@ import (
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/evalworker/rundir"
+	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/store"
+	"github.com/paretopress/paretopress/level"
 )
 
 // prefixed are the objects of a store whose names begin alike, such as those that banks with
@@ -66,6 +68,24 @@ func (l *Link) offer(r *rundir.Run, ask string) error {
 	if err != nil {
 		return err
 	}
+	refinings, err := r.ReadRefinings()
+	if err != nil {
+		return err
+	}
+	for _, header := range refinings.Banks() {
+		refined, err := l.host.OpenBank(r.RefinedDir(header), header)
+		if err == nil && ask == jobdir.Final {
+			err = offerNeeded(refined, need)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return offerNeeded(b, need)
+}
+
+// offerNeeded gives the store those of some levels that a bank has, by module.
+func offerNeeded(b *bank.Bank, need map[string][]level.Level) error {
 	for unit, levels := range need {
 		for _, l := range levels {
 			if err := b.Offer(unit, l.String()); err != nil {

@@ -105,7 +105,8 @@ func (m *Config) runHolder(ctx context.Context, header Header) (Holder, error) {
 	}
 	var prepared rundir.Prepared
 	var result front.Front
-	for name, into := range map[string]any{jobdir.Prepared: &prepared, jobdir.Front: &result} {
+	var refinings rundir.Refinings
+	for name, into := range map[string]any{jobdir.Prepared: &prepared, jobdir.Front: &result, jobdir.Refinings: &refinings} {
 		data, err := j.content(ctx, m, name)
 		if err == nil {
 			err = json.Unmarshal(data, into)
@@ -116,6 +117,11 @@ func (m *Config) runHolder(ctx context.Context, header Header) (Holder, error) {
 	}
 	if prepared.Bank != nil {
 		h.needs = append(h.needs, bankPrefix(prepared.BankID()))
+	}
+	for i, r := range refinings {
+		if r.Verdict == nil || refinings.Best(r.Levels) == &refinings[i] {
+			h.needs = append(h.needs, bankPrefix(r.Bank.ID()))
+		}
 	}
 	h.Done = result.Version > 0 && (!result.Partial || result.Ended == payload.EndedQuick)
 	return h, nil

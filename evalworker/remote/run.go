@@ -14,6 +14,7 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/search"
 )
 
 // parcel is what the steps on other machines need of a run folder.
@@ -42,6 +43,33 @@ func (l *Link) Send(ctx context.Context, folder, ask string) (digest string, err
 		return l.SendFiles(ctx, r)
 	}
 	return l.SendFiles(ctx, r, filepath.FromSlash(ask))
+}
+
+// SendRefining is [Link.Send] for the refining of a run that has a number.
+func (l *Link) SendRefining(ctx context.Context, folder string, number int) (digest string, err error) {
+	if l.config == nil {
+		return "", nil
+	}
+	r, err := rundir.Open(folder)
+	if err != nil {
+		return "", err
+	}
+	all, err := r.ReadRefinings()
+	if err != nil {
+		return "", err
+	}
+	need, err := r.NeededFor([]search.Trial{{Candidate: all[number].Candidate}})
+	if err != nil {
+		return "", err
+	}
+	b, err := l.host.Bank(r)
+	if err == nil {
+		err = offerNeeded(b, need)
+	}
+	if err != nil {
+		return "", err
+	}
+	return l.SendFiles(ctx, r)
 }
 
 // SendFiles puts a description of a run folder into the store, with the files that every step on

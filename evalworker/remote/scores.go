@@ -83,7 +83,7 @@ func (l *Link) Collect(folder string, asks ...string) error {
 			if len(t.Windows) == 0 { // the first answers, which nobody scores as such
 				continue
 			}
-			_, digest, err := r.Identify(t, part)
+			_, digest, err := r.IdentifyIn(a, t, part)
 			if err != nil {
 				return err
 			}

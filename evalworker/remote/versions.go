@@ -7,6 +7,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/evalworker/price"
+	"github.com/paretopress/paretopress/evalworker/refine"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -31,6 +32,12 @@ func runVersions(r *rundir.Run) map[string]string {
 	all := versions()
 	if r.Overflows != nil {
 		all["overflows"] = "1"
+	}
+	if r.Job.Fold != "" {
+		all["fold"] = "1"
+	}
+	if r.Job.Refines() {
+		all["refine"] = refine.Version
 	}
 	return all
 }

@@ -87,6 +87,10 @@ func deriveFront(r *rundir.Run, in payload.ReportInput) (*reportBuilder, front.F
 // candidates in some files like final.json.
 func newReportBuilder(r *rundir.Run, in payload.ReportInput, asks ...string) (*reportBuilder, error) {
 	rep := &reportBuilder{run: r, partial: in.Partial || in.Stopped, unfinished: in.Partial || in.Healing, archive: NewArchive(r), last: map[string]rundir.Score{}, candidates: map[string]search.Candidate{}, final: map[string]*finalScore{}}
+	var err error
+	if rep.refinings, err = r.ReadRefinings(); err != nil {
+		return nil, err
+	}
 	if err := rep.readLog(in.Step); err != nil {
 		return nil, err
 	}
@@ -98,7 +102,6 @@ func newReportBuilder(r *rundir.Run, in payload.ReportInput, asks ...string) (*r
 	if r.Prepared.Task == "" {
 		return rep, nil
 	}
-	var err error
 	rep.task, _, err = task.Read(filepath.Join(r.Folder, jobdir.Task))
 	return rep, err
 }
@@ -140,6 +143,8 @@ type reportBuilder struct {
 	finals   []*finalScore          // in the order of the final ask
 	final    map[string]*finalScore // the same by phenotype
 	task     task.Task              // questions of the job's task
+
+	refinings rundir.Refinings
 
 	candidates map[string]search.Candidate // of the models in the report, by phenotype
 }
@@ -235,9 +240,9 @@ func (p *reportBuilder) readFinal(name string) error {
 	if err != nil {
 		return err
 	}
-	first := len(p.finals)
+	first, refined := len(p.finals), p.refinings.Banks()
 	for i, t := range ask.Trials {
-		phenotype, digest, err := r.Identify(t, part)
+		phenotype, digest, err := r.IdentifyIn(ask.Ask, t, part)
 		if err != nil {
 			return err
 		}
@@ -249,7 +254,8 @@ func (p *reportBuilder) readFinal(name string) error {
 			return fmt.Errorf("evalworker: candidate %d of %s has no score", i, name)
 		}
 		f := &finalScore{candidate: t.Candidate, phenotype: phenotype}
-		if ok && s.Failed == "" {
+		// The mix may have been refined, or on more text, since it was measured.
+		if ok && s.Failed == "" && ask.Refined[phenotype] == refined[phenotype] {
 			f.score, f.answers = &s, r.ReadAnswers(digest)
 		}
 		p.finals = append(p.finals, f)
@@ -311,7 +317,7 @@ func (p *reportBuilder) baselines() []front.Baseline {
 // compressed returns the description of a candidate.
 func (p *reportBuilder) compressed(phenotype string, c search.Candidate) front.Compressed {
 	s, id := p.run.Space, front.PointID(phenotype)
-	out := front.Compressed{ID: id, Levels: phenotype, Config: configFile(id), Size: p.run.Size(c), Bits: s.BitsPerWeight(c), Removed: s.Removed(c)}
+	out := front.Compressed{ID: id, Levels: phenotype, Config: configFile(id), Size: p.run.Size(c), Bits: s.BitsPerWeight(c), Removed: s.Removed(c), Refined: p.refined(phenotype)}
 	p.candidates[phenotype] = c
 	if f := p.final[phenotype]; f != nil {
 		out.HeldOut = p.measuredHeldOut(f.score, f.answers)

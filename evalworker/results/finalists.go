@@ -57,8 +57,18 @@ func Choose(ctx context.Context, h *host.Host, r *rundir.Run, step int, archive 
 		f.windows = append(f.windows, i)
 	}
 	f.add(nil, RoleDense, "")
-	f.answers = answersOf(r, progress.Incumbents)
-	f.points(archive, progress.Incumbents)
+	refinings, err := r.ReadRefinings()
+	if err != nil {
+		return nil, nil, err
+	}
+	f.final.Refined, f.answers = refinings.Banks(), answersOf(r, progress.Incumbents)
+	answers := slices.Clone(progress.Incumbents)
+	for _, of := range refinings {
+		if _, ok := f.final.Refined[of.Levels]; ok {
+			answers, f.answers = append(answers, of.Candidate), append(f.answers, front.PointID(of.Levels))
+		}
+	}
+	f.points(archive, answers)
 	if r.Job.Space == jobs.SpaceSparsity && r.Job.Target != "" {
 		lower, err := owl(ctx, h, r, report)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
@@ -22,6 +23,8 @@ type Ask struct {
 	// Beside has levels that candidates take although the space of the search lacks them, by unit.
 	// Their numbers continue after the unit's own levels.
 	Beside map[string][]search.Choice `json:"beside,omitempty"`
+	// Refined has the banks of the candidates that are scored in their refined form, by phenotype.
+	Refined map[string]bank.Header `json:"refined,omitempty"`
 }
 
 // LogEntry is a file of the log: the trials that the optimiser asked for, and its state after

@@ -32,11 +32,13 @@ type Prepared struct {
 	Reading     corpus.Reading  `json:"reading,omitempty"` // of the texts
 	Prices      string          `json:"prices,omitempty"`  // how samples price the levels, which are then built when somebody asks for them; empty: all are built first
 	Experts     string          `json:"experts,omitempty"` // how stacks of experts are rounded; empty: all under one Gram matrix
-	Blocks      int             `json:"blocks,omitempty"`  // transformer blocks of the model, with Prices
-	Space       string          `json:"space"`             // digest of space.json
-	Target      string          `json:"target,omitempty"`  // target of the search, if it differs from the job's: see [space.Of]
-	DenseBytes  int64           `json:"dense_bytes"`       // size of the model with 16 bits per weight
-	Vocab       int             `json:"vocab"`             // size of the vocabulary
+	// AsLlamaCpp says that prices and scores include how llama.cpp rounds the inputs of matrices.
+	AsLlamaCpp bool   `json:"as_llama_cpp,omitempty"`
+	Blocks     int    `json:"blocks,omitempty"` // transformer blocks of the model, with Prices
+	Space      string `json:"space"`            // digest of space.json
+	Target     string `json:"target,omitempty"` // target of the search, if it differs from the job's: see [space.Of]
+	DenseBytes int64  `json:"dense_bytes"`      // size of the model with 16 bits per weight
+	Vocab      int    `json:"vocab"`            // size of the vocabulary
 }
 
 // ComputedBy identifies how the run's scores are computed.

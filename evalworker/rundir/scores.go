@@ -30,6 +30,9 @@ func (r *Run) scoreDigest(phenotype string, w corpus.Windows) string {
 	if phenotype != search.LevelDense {
 		bank = r.Prepared.BankID()
 	}
+	if phenotype != search.LevelDense && r.Prepared.AsLlamaCpp {
+		bank += " as llama.cpp"
+	}
 	about := durable.EncodeJSON(struct {
 		Version   int    `json:"version"`
 		Numerics  string `json:"numerics"`
@@ -96,6 +99,15 @@ func (r *Run) Identify(t search.Trial, part corpus.Windows) (phenotype, digest s
 		digest = durable.Digest([]byte("slope "+r.Prepared.Space+" "+r.Prepared.BankID()), []byte(digest))
 	}
 	return phenotype, digest, nil
+}
+
+// IdentifyIn is [Run.Identify] for a trial of an ask, which may want its refined form.
+func (r *Run) IdentifyIn(a Ask, t search.Trial, part corpus.Windows) (phenotype, digest string, err error) {
+	phenotype, digest, err = r.Identify(t, part)
+	if header, ok := a.Refined[phenotype]; ok {
+		digest = durable.Digest([]byte("refined "+header.ID()), []byte(digest))
+	}
+	return phenotype, digest, err
 }
 
 // Stamp records where and when a score was computed.

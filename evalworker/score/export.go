@@ -84,10 +84,11 @@ func exportOnce(ctx context.Context, h *host.Host, in writer.Input, report paylo
 // Subject loads the candidate to export: the point p of a run or, if p is nil, the model and the
 // levels that in names. The caller must release it.
 func Subject(ctx context.Context, h *host.Host, in writer.Input, p *Point) (x *writer.Subject, release func(), err error) {
-	key := evaluator.Key{Ref: in.Model, Numerics: evaluator.MustParseNumerics(cmp.Or(in.Numerics, jobs.NumericsExact))}
+	key := evaluator.Key{Ref: in.Model, Numerics: evaluator.MustParseNumerics(cmp.Or(in.Numerics, jobs.NumericsExact)), Fold: evaluator.FoldOf(in.Bank)}
 	config, delta := in.Config, in.Delta
 	if p != nil {
-		key.Ref, key.Digest, key.Evaluator = p.Run.Job.Model, p.Run.Prepared.Model, host.ModelKey(p.Run).Evaluator
+		own := host.ModelKey(p.Run)
+		key.Ref, key.Digest, key.Evaluator, key.Fold = own.Ref, own.Digest, own.Evaluator, own.Fold
 		config, delta = filepath.Join(in.Folder, filepath.FromSlash(p.Config)), cmp.Or(in.Delta, p.healed)
 	}
 	s, err := h.Pool.Acquire(ctx, key)
@@ -104,7 +105,7 @@ func Subject(ctx context.Context, h *host.Host, in writer.Input, p *Point) (x *w
 	}
 	if p != nil {
 		x.Card = p.describe
-		x.Bank, err = h.Bank(p.Run)
+		x.Bank, err = p.Bank(h)
 	} else if in.Bank != "" {
 		x.Bank, err = s.OpenBank(in.Bank)
 		own = x.Bank

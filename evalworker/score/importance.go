@@ -184,9 +184,20 @@ func importanceFile(s *evaluator.Slot, moments []evaluator.Moments) *imatrix.Fil
 	for _, m := range s.Config().Matrices() {
 		tensors[m.Name] = m.Tensor
 	}
+	exponents, foldable := map[string]map[int]int{}, s.Config().Foldable()
+	for norm, of := range s.Fold() {
+		for _, reader := range foldable[norm] {
+			exponents[reader] = of
+		}
+	}
 	f := &imatrix.File{}
 	for _, m := range moments {
 		e := imatrix.Entry{Sums: slices.Concat(m.Squares...)}
+		for channel, exponent := range exponents[m.Modules[0]] { // people use the file with the source
+			for at := channel; at < len(e.Sums); at += len(m.Squares[0]) {
+				e.Sums[at] *= float32(int(1) << (2 * exponent))
+			}
+		}
 		for _, n := range m.Tokens {
 			e.Counts = append(e.Counts, float32(n))
 		}

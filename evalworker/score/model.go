@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/corpus"
@@ -40,12 +42,18 @@ type Input struct {
 
 	Evaluator string // engine or another of evalworker.Options; empty: the engine if it knows the model
 
+	// ExactInputs has the weights judged alone. Otherwise a GGUF file that is compared with a
+	// teacher has the inputs of its matrices rounded as llama.cpp rounds them on a CPU, and a point
+	// of a run as the run had them.
+	ExactInputs bool
+
 	// Set for a point of a run, see [OfRun]: the run's text, and the size and bits a weight as the
 	// run counts them.
-	own     corpus.Windows
-	asBytes bool // the run asks questions as [corpus.AsBytes] says
-	bytes   int64
-	bits    float64
+	own        corpus.Windows
+	asBytes    bool // the run asks questions as [corpus.AsBytes] says
+	asLlamaCpp bool // it rounds inputs: see [rundir.Prepared.AsLlamaCpp]
+	bytes      int64
+	bits       float64
 }
 
 // Result holds the scores of one model on a text and a task.
@@ -65,6 +73,8 @@ type Result struct {
 	Note      string // what a person should know about the text; empty: nothing
 	FileBytes int64  // size of the files that hold the model's weights
 	Evaluator string // what computed, if not the engine, with its version and device
+
+	RoundedInputs bool // the engine has rounded inputs as llama.cpp does, see [Input.ExactInputs]
 }
 
 // Model scores one model on a whole text, on a task or on both, without a run folder.
@@ -75,7 +85,8 @@ func Model(ctx context.Context, h *host.Host, in Input, report payload.Reporter)
 			return out, err
 		}
 	}
-	s, err := h.Acquire(ctx, evaluator.Key{Ref: in.Model, Numerics: evaluator.MustParseNumerics(cmp.Or(in.Numerics, jobs.NumericsExact)), Evaluator: in.Evaluator, Teacher: in.Teacher})
+	s, err := h.Acquire(ctx, evaluator.Key{Ref: in.Model, Numerics: evaluator.MustParseNumerics(cmp.Or(in.Numerics, jobs.NumericsExact)), Evaluator: in.Evaluator, Teacher: in.Teacher,
+		Fold: evaluator.FoldOf(in.Bank)})
 	if err != nil {
 		return out, err
 	}
@@ -123,6 +134,12 @@ func Model(ctx context.Context, h *host.Host, in Input, report payload.Reporter)
 	}
 	if candidate, err = s.AsRun(candidate); err != nil {
 		return out, err
+	}
+	if !in.ExactInputs && (in.asLlamaCpp || in.comparesFile(s)) {
+		if candidate, err = s.AsLlamaCpp(candidate, levels); err != nil {
+			return out, err
+		}
+		out.RoundedInputs = slices.ContainsFunc(slices.Collect(maps.Values(candidate)), func(r model.Replacement) bool { return r.Inputs != nil })
 	}
 	if candidate, err = in.cached(ctx, s, candidate); err != nil {
 		return out, err
@@ -190,3 +207,9 @@ func (in Input) windows(s *evaluator.Slot) (w corpus.Windows, note string, err e
 
 // HasText reports whether a run gave the input its text; see [OfRun].
 func (in Input) HasText() bool { return in.own.Len() > 0 }
+
+// comparesFile reports whether the input is a GGUF file as it stands beside its teacher, and not
+// measured in the way of some run.
+func (in Input) comparesFile(s *evaluator.Slot) bool {
+	return s.Checkpoint.GGUFPath() != "" && in.Teacher != "" && in.Config == "" && in.own.Len() == 0
+}

@@ -15,14 +15,14 @@ import (
 )
 
 // Beside scores any file of a run's model as the run scores its own: against the same original, on
-// the same held-out windows, and by its weights alone, without a runtime's rounding of activations.
+// the same held-out windows, and with the same rounding of inputs, or none.
 // A file of another model gives an error that matches [fault.ErrJob].
 func Beside(ctx context.Context, h *host.Host, folder, path string, report payload.Reporter) (out Result, err error) {
 	r, err := rundir.Open(folder)
 	if err != nil {
 		return out, err
 	}
-	in := Input{Model: path, Teacher: cmp.Or(r.Job.Teacher, r.Job.Model), Numerics: r.Prepared.Numerics, SeqLen: r.Prepared.SeqLen}
+	in := Input{Model: path, Teacher: cmp.Or(r.Job.Teacher, r.Job.Model), Numerics: r.Prepared.Numerics, SeqLen: r.Prepared.SeqLen, asLlamaCpp: r.Prepared.AsLlamaCpp}
 	if in.own, err = r.FinalWindows(); err != nil {
 		return out, err
 	}

@@ -6,8 +6,10 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -21,6 +23,10 @@ type Point struct {
 	Run    *rundir.Run
 	front  front.Front
 	healed string // path of the delta of a healed point, empty for others
+	// Refining is the refined form that stands for the point, and Number its number among those of
+	// the run; nil if there is none.
+	Refining *rundir.Refining
+	Number   int
 }
 
 // FindPoint opens the run in a folder and the point of its front that [front.Front.Lookup] finds.
@@ -41,13 +47,35 @@ func FindPoint(folder, point string) (*Point, error) {
 	if m.Delta != "" {
 		p.healed = filepath.Join(folder, filepath.FromSlash(m.Delta))
 	}
-	return p, nil
+	all, err := r.ReadRefinings()
+	if p.Refining = all.Best(m.Levels); p.Refining != nil {
+		p.Number = slices.IndexFunc(all, func(of rundir.Refining) bool { return of.Bank == p.Refining.Bank })
+	}
+	return p, err
 }
+
+// Bank returns the bank that has the levels of the point, nil if it needs none.
+func (p *Point) Bank(h *host.Host) (*bank.Bank, error) {
+	if p.Refining != nil {
+		return h.OpenBank(p.Run.RefinedDir(p.Refining.Bank), p.Refining.Bank)
+	}
+	return h.Bank(p.Run)
+}
+
+// FoldNote tells the users of a file that scales were folded into its norms.
+const FoldNote = "Some large channels were scaled down in the norms and up in the matrices that read them, which leaves the model the same and keeps llama.cpp's kernels precise. " +
+	"LoRA adapters and importance files that were made for the original do not fit this file; `--fold none` makes one that they fit."
 
 // describe adds what the run says of the point to its model card.
 func (p *Point) describe(c *export.Card) {
 	if note := p.front.HealingChoice(); p.healed != "" && note != "" {
 		c.Notes = append(c.Notes, note+".")
+	}
+	if h := p.Run.Prepared.Bank; h != nil && h.Fold != "" {
+		c.Notes = append(c.Notes, FoldNote)
+	}
+	if p.Refined != nil {
+		c.Notes = append(c.Notes, fmt.Sprintf("The weights were %v.", p.Refined))
 	}
 	for _, note := range space.OverflowNotes(p.Run.Overflows) {
 		c.Notes = append(c.Notes, note+".")
@@ -87,8 +115,11 @@ func OfRun(folder, point string, in Input) (Input, error) {
 	r, m := p.Run, p.Compressed
 	in.Model, in.Teacher, in.Numerics, in.SeqLen = r.Job.Model, r.Job.Teacher, cmp.Or(in.Numerics, r.Prepared.Numerics), r.Prepared.SeqLen
 	in.bytes, in.bits, in.asBytes = m.Bytes, m.Bits, r.Prepared.Reading == corpus.AsBytes
+	in.asLlamaCpp = r.Prepared.AsLlamaCpp
 	in.Config = filepath.Join(folder, filepath.FromSlash(m.Config))
-	if r.Prepared.Bank != nil {
+	if p.Refining != nil {
+		in.Bank = r.RefinedDir(p.Refining.Bank)
+	} else if r.Prepared.Bank != nil {
 		in.Bank = r.BankDir()
 	}
 	in.Delta = cmp.Or(p.healed, in.Delta)

@@ -2,6 +2,7 @@ package selftext
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strings"
 
 	"github.com/paretopress/paretopress/evalworker/corpus"
@@ -16,6 +17,9 @@ type script struct {
 	begin      []int32   // at the start of a text
 	turns      [][]int32 // after each part, in turn; after the last one comes another beginning
 	openings   [][]int32 // of the first part; half of the texts have none
+
+	like [][]int32 // see [Options]
+	ends []int32   // tokens that end a part; nil: all control tokens, those around thoughts too
 }
 
 // Openings, which vary what texts are about and their language.
@@ -59,6 +63,22 @@ func (s *script) encode(openings []string) {
 	}
 }
 
+// mark stands for the text of a message in a template.
+const mark = "THE-TEXT-OF-A-MESSAGE"
+
+// think has answers begin as a runtime begins them. Templates leave the thoughts out of earlier
+// answers, and some open the thoughts of the next one.
+func (s *script) think() {
+	if parts, _ := conversation(s.vocabulary); parts == nil {
+		return
+	}
+	template, _ := corpus.NewChatTemplate(s.vocabulary) // which conversation has made
+	text, err := template.Render([]corpus.Message{{Role: corpus.RoleUser, Content: mark}}, true)
+	if _, prompt, _ := strings.Cut(text, mark); err == nil && prompt != "" {
+		s.turns[0] = s.tokenizer.Encode([]byte(prompt))
+	}
+}
+
 // conversation returns the text that the model's chat template puts before a question, between the
 // question and its answer, and between the answer and the next question. It returns nil if the
 // model has no template that puts text in all three places, and an error if the template fails.
@@ -70,7 +90,6 @@ func conversation(v *tokenizer.Vocabulary) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	const mark = "THE-TEXT-OF-A-MESSAGE"
 	text, err := template.Render([]corpus.Message{{Role: corpus.RoleUser, Content: mark}, {Role: corpus.RoleAssistant, Content: mark}, {Role: corpus.RoleUser, Content: mark}}, true)
 	if err != nil {
 		return nil, err
@@ -97,14 +116,35 @@ type writer struct {
 	drawn int     // number of tokens drawn since the last one that was given
 	turn  int     // of the next part
 	loops int     // number of parts that ended because they repeated themselves
+
+	continues bool // each part continues a passage
 }
 
 // writer returns the writer of a text, whose random choices are its own.
 func (s *script) writer(seed uint64, text int) *writer {
 	w := &writer{script: s, rng: rand.New(rand.NewPCG(seed, uint64(text)))}
+	if w.continues = s.like != nil && text%2 == 1; w.continues {
+		w.passage()
+		return w
+	}
 	w.queue = append(w.queue, s.begin...)
 	w.open()
 	return w
+}
+
+// passageTokens is the length of the passages that texts continue.
+const passageTokens = 24
+
+// passage appends a passage of the given text.
+func (w *writer) passage() {
+	window := w.like[w.rng.IntN(len(w.like))]
+	n := min(passageTokens, len(window)/2)
+	w.queue = append(w.queue, window[w.rng.IntN(len(window)-n):][:n]...)
+}
+
+// ended reports whether a token ends a part of a text.
+func (s *script) ended(id int32) bool {
+	return slices.Contains(s.ends, id) || len(s.ends) == 0 && s.control(id)
 }
 
 // open appends an opening or none.
@@ -138,11 +178,16 @@ func (w *writer) next(tokens []int32, logits []float32) int32 {
 	id := evaluator.Sample(logits, lastTemperature+float64((firstTemperature-lastTemperature)*cooling), w.rng.Float64())
 	w.drawn++
 	loops := repeats(tokens[len(tokens)-min(len(tokens), w.drawn):])
-	if id < 0 || !loops && !w.control(id) {
+	if id < 0 || !loops && !w.ended(id) {
 		return id
 	}
 	if loops {
 		w.loops++
+	}
+	if w.continues {
+		w.queue = append(w.queue, w.tokenizer.Encode([]byte("\n\n"))...)
+		w.passage()
+		return w.forced()
 	}
 	w.queue = append(w.queue, w.turns[w.turn]...)
 	if w.turn = (w.turn + 1) % len(w.turns); w.turn == 0 {

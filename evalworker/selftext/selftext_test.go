@@ -125,3 +125,46 @@ func TestRepeats(t *testing.T) {
 		}
 	}
 }
+
+// TestWriteLike checks that every second text begins with a passage of the given text.
+func TestWriteLike(t *testing.T) {
+	pool := evaluator.NewPool(evaluator.Options{Slots: 1, Threads: 1})
+	defer pool.Close()
+	s, err := pool.Acquire(t.Context(), evaluator.Key{Ref: modeltest.Folder(t)}) // its tokens are the bytes
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pool.Release(s)
+	tok, err := s.Checkpoint.Tokenizer()
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), "text.txt")
+	o := Options{Texts: 6, Tokens: 40, Seed: 1, Like: [][]int32{tok.Encode(bytes.Repeat([]byte("7"), 60))}}
+	if err := Write(t.Context(), s, path, o, func(int) {}); err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(path)
+	if n := bytes.Count(text, bytes.Repeat([]byte("7"), passageTokens)); err != nil || n != 3 {
+		t.Errorf("%d passages, error %v", n, err)
+	}
+}
+
+// TestThink checks that answers begin with the thoughts that a template opens for the next answer
+// only.
+func TestThink(t *testing.T) {
+	ck, err := model.Open(modeltest.Folder(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = ck.Close() }()
+	tok, err := ck.Tokenizer()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const template = "{% for m in messages %}<|{{ m.role }}|>{{ m.content }}<|end|>{% endfor %}{% if add_generation_prompt %}<|assistant|><think>{% endif %}"
+	s := &script{tokenizer: tok, vocabulary: &tokenizer.Vocabulary{ChatTemplate: template, BOS: -1, EOS: -1}, turns: make([][]int32, 2)}
+	if s.think(); !slices.Equal(s.turns[0], tok.Encode([]byte("<|end|><|assistant|><think>"))) {
+		t.Errorf("an answer begins with %v", s.turns[0])
+	}
+}

@@ -3,6 +3,7 @@ package training
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -43,7 +44,10 @@ func ReadDelta(name string, s *evaluator.Slot) (*Delta, error) {
 	}
 	d, err := sparseft.ReadDelta(data)
 	if err == nil {
-		err = d.CheckModel(s.Key.Digest)
+		err = d.CheckModel(s.Digest())
+	}
+	if err != nil && d != nil && d.CheckModel(s.Key.Digest) == nil {
+		err = errors.New("it was trained on the source, and these levels are for the model with scales folded in: train it on them, or make them with --fold none")
 	}
 	if err != nil {
 		return nil, fault.Job("--delta %s: %w", name, err)

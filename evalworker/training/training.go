@@ -112,7 +112,7 @@ func openJob(ctx context.Context, p *evaluator.Pool, folder string, job jobs.Tra
 
 // key returns the key of the training's model.
 func (t *training) key() evaluator.Key {
-	return evaluator.Key{Ref: t.job.Model, Digest: t.job.ModelDigest, Numerics: evaluator.MustParseNumerics(t.job.Numerics), Teacher: t.job.Teacher}
+	return evaluator.Key{Ref: t.job.Model, Digest: t.job.ModelDigest, Numerics: evaluator.MustParseNumerics(t.job.Numerics), Teacher: t.job.Teacher, Fold: evaluator.FoldOf(t.job.Bank)}
 }
 
 // load reads levels and examples and sets the options and targets.
@@ -145,7 +145,7 @@ func (t *training) load(b *bank.Bank) (err error) {
 		}
 		return fault.Job("there is nothing to train: every linear module is dropped")
 	}
-	if t.options, err = t.job.Options(t.slot.Key.Digest, c.Parameters()); err != nil {
+	if t.options, err = t.job.Options(t.slot.Digest(), c.Parameters()); err != nil {
 		return err
 	}
 	if t.job.Subnets != "" {

@@ -36,7 +36,7 @@ func TestChecked(t *testing.T) {
 	args := []string{"run", original, "--text", text, "--seq-len", "64", "--bpw", "7", "--types", "q8_0,q4_0", "--budget", "256", "--out", run}
 	r := call(t, env, args...)
 	has(r, exitOK, "\nquality ", "the original (KL ", "; it answers ", "\nstart   llama-server -m "+run, "ollama create", "lms import")
-	if lines := strings.Count(r.out, "\n"); lines != 7 {
+	if lines := strings.Count(r.out, "\n"); lines != 8 {
 		t.Errorf("the run ends with %d lines:\n%s", lines, r.out)
 	}
 	has(call(t, env, append(args, "--verbose")...), exitOK, "POINT", "BASELINE")

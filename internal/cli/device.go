@@ -140,22 +140,3 @@ func (s *session) thisDevice(ctx context.Context, ref string, resume bool) (devi
 	}
 	return s.deviceTable(ctx, ck.Config(), llamaThreads(), good)
 }
-
-// asBegun returns a job without the default device if an earlier version has begun it so, in the
-// data folder or in out. The same command then still finds its run.
-func (s *session) asBegun(name string, job jobs.Run, out string) (jobs.Run, error) {
-	if job.Device != jobs.DeviceAny {
-		return job, nil
-	}
-	was := job
-	was.Device = ""
-	key, err := was.Key()
-	if err != nil {
-		return job, err
-	}
-	_, folder, err := s.known(name, key)
-	if old, e := runKey(cmp.Or(out, folder)); cmp.Or(out, folder) != "" && e == nil && string(old) == string(key) {
-		return was, nil
-	}
-	return job, err
-}

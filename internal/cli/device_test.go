@@ -107,7 +107,9 @@ func TestBeforeDefaultDevice(t *testing.T) {
 	}
 	now := job()
 	require.Equal(t, "any", now["device"])
-	delete(now, "device")
+	for _, key := range []string{"device", "fold", "refine"} {
+		delete(now, key)
+	}
 	old, err := json.Marshal(now)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(out, "job.yaml"), old, 0o644))

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -29,6 +30,8 @@ func furtherSearch(job jobs.Run, front front.Front) (flags string, ok bool) {
 		return fmt.Sprintf(" --time %v", job.Time), true // as long again
 	case payload.EndedStopped:
 		return "", true
+	case payload.EndedPrices: // more time buys more text to refine on
+		return fmt.Sprintf(" --time %v", max(time.Hour, 4*job.Time)), true
 	}
 	return "", false
 }

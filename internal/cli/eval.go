@@ -69,6 +69,7 @@ WinoGrande or MMLU.`,
 	f.StringVar(&in.Numerics, "numerics", jobs.NumericsExact, "exact: float32, the same bits on every CPU, or fast: bfloat16 products, the same bits on one kind of CPU")
 	f.StringVar(&in.CacheKeys, "cache-keys", "", "type in which a runtime keeps the keys of the context: "+llamaCaches+" as llama.cpp, fp8 as vLLM, or bfp4, block floating point of 4 bits (default: not rounded, or as the model's folder says)")
 	f.StringVar(&in.CacheValues, "cache-values", "", "the same of the values")
+	f.BoolVar(&in.ExactInputs, "exact-inputs", false, "judge the weights of a GGUF file alone, without llama.cpp's rounding of their inputs to 8 bits")
 	f.StringVar(&in.Evaluator, "evaluator", "", evaluatorUsage)
 	s.llamaFlag(f)
 	s.cache.flag(f)
@@ -86,6 +87,7 @@ type evalReport struct {
 	BitsPerWeight float64          `json:"bits_per_weight,omitempty"` // of the linear modules; only with levels or a delta
 	PeakRSSBytes  int64            `json:"peak_rss_bytes"`
 	Kernel        string           `json:"kernel"`
+	RoundedInputs bool             `json:"rounded_inputs,omitempty"` // as llama.cpp does on a CPU
 }
 
 // textReport is the part of the result of eval that is about the text.
@@ -144,7 +146,7 @@ func (s *session) eval(ctx context.Context, in score.Input, shorten bool) error 
 	if res.Note != "" {
 		s.say("warning %s", res.Note)
 	}
-	r := evalReport{Task: res.Task, DenseTask: res.Dense, Flips: res.Flips, Bytes: res.Bytes, BitsPerWeight: res.Bits, PeakRSSBytes: peakRSS(), Kernel: cmp.Or(res.Evaluator, kernel.Active())}
+	r := evalReport{Task: res.Task, DenseTask: res.Dense, Flips: res.Flips, Bytes: res.Bytes, BitsPerWeight: res.Bits, PeakRSSBytes: peakRSS(), Kernel: cmp.Or(res.Evaluator, kernel.Active()), RoundedInputs: res.RoundedInputs}
 	if in.Config == "" && in.Delta == "" { // not what it would take in 16 bits
 		r.Bytes, r.BitsPerWeight = res.FileBytes, 0
 	}
@@ -186,6 +188,9 @@ func (s *session) printEval(r evalReport, teacher string) error {
 			s.printf("kl      %s nats per token from %s: %s\n", withError(*r.KL, *r.KLErr), teacher, objective.Closeness(*r.KL))
 			if r.PerToken != nil {
 				s.printf("        %s\n", perToken(*r.PerToken))
+			}
+			if r.RoundedInputs {
+				s.printf("        with inputs rounded as llama.cpp does on a CPU; --exact-inputs judges the weights alone\n")
 			}
 		}
 	}

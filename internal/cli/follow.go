@@ -171,14 +171,15 @@ func (p *progress) sayFiles(st payload.Status) {
 	}
 	for _, f := range st.Files {
 		was, known := p.files[f.Path]
-		if was == f.ID {
-			continue
-		}
-		p.files[f.Path] = f.ID
-		if known {
-			p.say("file    %s is a better mix now", shown(f))
-		} else {
+		now := fmt.Sprint(f.ID, " ", f.Refined)
+		switch p.files[f.Path] = now; {
+		case was == now:
+		case !known:
 			p.say("file    %s (%s) is ready; a better one will replace it", shown(f), megabytes(f.Bytes))
+		case f.Refined > 0:
+			p.say("file    %s has the refined weights now", shown(f))
+		default:
+			p.say("file    %s is a better mix now", shown(f))
 		}
 	}
 }

@@ -24,11 +24,12 @@ type forecastSeconds struct {
 	Text    float64 `json:"text"`
 	Levels  float64 `json:"levels"`
 	Search  float64 `json:"search"`
+	Refine  float64 `json:"refine"`
 	HeldOut float64 `json:"held_out"`
 }
 
 func secondsOf(f forecast.Forecast) forecastSeconds {
-	return forecastSeconds{Text: f.Text.Seconds(), Levels: f.Levels.Seconds(), Search: f.Search.Seconds(), HeldOut: f.HeldOut.Seconds()}
+	return forecastSeconds{Text: f.Text.Seconds(), Levels: f.Levels.Seconds(), Search: f.Search.Seconds(), Refine: f.Refine.Seconds(), HeldOut: f.HeldOut.Seconds()}
 }
 
 // forecastText formats a forecast: when the first answer is there, and what follows unless the run
@@ -36,6 +37,10 @@ func secondsOf(f forecast.Forecast) forecastSeconds {
 func forecastText(f forecast.Forecast, quick bool) string {
 	if quick {
 		return fmt.Sprintf("the file after about %s", about(f.Text+f.Levels))
+	}
+	if f.Refine > 0 {
+		return fmt.Sprintf("the first answer after about %s, then about %s to refine it and %s to measure what it is worth; a search, if it pays, takes up to %s",
+			about(f.Text+f.Levels), about(f.Refine), about(f.HeldOut), about(f.Search))
 	}
 	return fmt.Sprintf("the first answer after about %s, then up to %s for a better one and %s to measure what it is worth", about(f.Text+f.Levels), about(f.Search), about(f.HeldOut))
 }
@@ -47,7 +52,7 @@ func timeNote(limit time.Duration, f forecast.Forecast) string {
 	if limit <= 0 || first <= limit {
 		return ""
 	}
-	return fmt.Sprintf("--time %v limits the search after the first answer, which takes about %s by itself", limit, about(first))
+	return fmt.Sprintf("--time %v counts from the first answer, which takes about %s by itself", limit, about(first))
 }
 
 // textNote says how long the model writes a text, if that is worth a person's while, and what saves

@@ -59,21 +59,26 @@ func (s *session) frontCommand() *cobra.Command {
 
 // absolute makes the paths of configurations absolute.
 func absolute(f *front.Front, folder string) {
+	locate := func(c *front.Compressed) {
+		if c.Config = filepath.Join(folder, filepath.FromSlash(c.Config)); c.Refined != nil {
+			c.Refined.Bank = filepath.Join(folder, filepath.FromSlash(c.Refined.Bank))
+		}
+	}
 	for i := range f.Points {
-		f.Points[i].Config = filepath.Join(folder, filepath.FromSlash(f.Points[i].Config))
+		locate(&f.Points[i].Compressed)
 	}
 	for i := range f.Healed {
 		h := &f.Healed[i]
 		h.Config, h.Delta = filepath.Join(folder, filepath.FromSlash(h.Config)), filepath.Join(folder, filepath.FromSlash(h.Delta))
 	}
 	for i := range f.Mixes {
-		f.Mixes[i].Config = filepath.Join(folder, filepath.FromSlash(f.Mixes[i].Config))
+		locate(&f.Mixes[i])
 	}
 	for i := range f.Files {
 		f.Files[i].Path = filepath.Join(folder, f.Files[i].Path)
 	}
 	for i := range f.Baselines {
-		f.Baselines[i].Config = filepath.Join(folder, filepath.FromSlash(f.Baselines[i].Config))
+		locate(&f.Baselines[i].Compressed)
 	}
 }
 
@@ -212,6 +217,9 @@ func (s *session) printFront(f front.Front) {
 		fmt.Fprintln(s.Stdout, choice)
 	}
 	for _, p := range f.Points {
+		if p.Refined != nil {
+			s.printf("%s was %v; the baselines were not\n", p.ID, p.Refined)
+		}
 		if p.Baseline != "" && (choice == "" || !p.Answer) {
 			fmt.Fprintf(s.Stdout, "%s is the baseline %s: the search found nothing better of this size\n", p.ID, p.Baseline)
 		}

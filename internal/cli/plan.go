@@ -96,6 +96,25 @@ func (s *session) planRun(ctx context.Context, flags *pflag.FlagSet, rf runFlags
 	return plan{jobLocation: at, job: job}, err
 }
 
+// asBegun returns the job as an earlier version has begun it, in the folder out or in the data
+// folder, or else the job itself.
+func (s *session) asBegun(name string, job jobs.Run, out string) (jobs.Run, error) {
+	for _, was := range job.Earlier() {
+		key, err := was.Key()
+		if err != nil {
+			return job, err
+		}
+		_, folder, err := s.known(name, key)
+		if old, e := runKey(cmp.Or(out, folder)); cmp.Or(out, folder) != "" && e == nil && string(old) == string(key) {
+			return was, nil
+		}
+		if err != nil {
+			return job, err
+		}
+	}
+	return job, nil
+}
+
 // runName returns what the id of a run begins with.
 func runName(job jobs.Run) string {
 	if aim := cmp.Or(job.Target, job.Memory); aim != "" {

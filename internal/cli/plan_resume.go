@@ -57,9 +57,13 @@ func (s *session) hasBegun(run string) bool {
 // in the names of models that are the same, or an empty string. A run of an earlier state of the
 // job's files is none.
 func (s *session) findAlike(ctx context.Context, job jobs.Run) (string, error) {
-	want, err := job.Key()
-	if err != nil {
-		return "", err
+	var want []string
+	for _, was := range append(job.Earlier(), job) {
+		key, err := was.Key()
+		if err != nil {
+			return "", err
+		}
+		want = append(want, string(key))
 	}
 	_, folders, err := s.listRuns()
 	if err != nil {
@@ -72,10 +76,7 @@ func (s *session) findAlike(ctx context.Context, job jobs.Run) (string, error) {
 		}
 		like := old.Named(folder)
 		like.Budget, like.Time, like.Model, like.Teacher = job.Budget, job.Time, job.Model, job.Teacher
-		if like.Device == "" && job.Device == jobs.DeviceAny { // begun before that was the default
-			like.Device = job.Device
-		}
-		if key, err := like.Key(); err != nil || string(key) != string(want) {
+		if key, err := like.Key(); err != nil || !slices.Contains(want, string(key)) {
 			continue
 		}
 		if same, err := s.sameModels(ctx, folder, old, job); err != nil || !same {

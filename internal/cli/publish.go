@@ -96,7 +96,8 @@ there was nothing new. --stale ends with 0 if it lists a collection, and with 4 
 	all := pflag.NewFlagSet("job", pflag.ContinueOnError)
 	jobFlags(all, &jobs.Run{})
 	all.Lookup("model").Usage = modelUsage
-	all.Lookup("time").Usage = "time for a search that improves the first files, such as 2h; it pays at 3 bits and below (default: none)"
+	all.Lookup("time").Usage = "time to make the first files better in, such as 8h, by refining them and, where that pays, by a search (default: none)"
+	all.Lookup("refine").Usage = "tokens to refine each file on, such as 64k, or auto (default: none, or auto with --time or --budget)"
 	all.Lookup("budget").Usage = "tokens that such a search may evaluate candidates on, such as 2M (default: no search)"
 	for _, name := range slices.Concat([]string{"model"}, recipeFlags, searchFlags, []string{"workers", "bank"}) {
 		f.AddFlag(all.Lookup(name))

@@ -24,8 +24,8 @@ import (
 // The flags of run that publish has too: those that all files of a collection must share, and those
 // that ask for a search after the first files.
 var (
-	recipeFlags = []string{"text", "held-out-text", "imatrix", "types", "quant-method", "calibration-tokens", "seq-len", "max-windows", "seed", "numerics", "evaluator"}
-	searchFlags = []string{"time", "budget"}
+	recipeFlags = []string{"text", "held-out-text", "imatrix", "types", "quant-method", "fold", "calibration-tokens", "seq-len", "max-windows", "seed", "numerics", "evaluator"}
+	searchFlags = []string{"time", "budget", "refine"}
 )
 
 // leastSplit is the smallest --split that package export takes.

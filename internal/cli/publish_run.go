@@ -139,7 +139,7 @@ func (p *publication) runSizes(ctx context.Context, asked map[string]string) (fo
 	values["model"], inner.cache = p.model, p.cache
 	if p.search() == "" {
 		values["quick"] = "true"
-	} else if values["budget"] == "" { // or a run that stopped at its first files would keep its small one
+	} else if values["budget"] == "" && values["time"] != "" { // or a run that stopped at its first files would keep its small one
 		values["budget"] = fmt.Sprint(int64(jobs.NoBudget))
 	}
 	for name, value := range values {
@@ -200,7 +200,7 @@ func (p *publication) addSize(ctx context.Context, w *evalworker.Workbench, fold
 		if res.KL == nil || res.PerToken == nil {
 			return errors.New("the evaluator has not compared it with the original")
 		}
-		f := collection.File{Size: size, Bits: res.Bits, KL: *res.KL, SameTop: res.PerToken.SameTop, Tokens: res.Tokens, Window: in.SeqLen, Search: p.search()}
+		f := collection.File{Size: size, Bits: res.Bits, KL: *res.KL, SameTop: res.PerToken.SameTop, Tokens: res.Tokens, Window: in.SeqLen, Search: p.search(), Folded: folded(folder)}
 		return p.c.Add(f, filepath.Join(folder, file.Path), copying(ctx, report, "write"))
 	})
 }

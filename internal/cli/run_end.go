@@ -52,6 +52,9 @@ func (s *session) printEnd(p plan, f front.Front) {
 			says = append(says, "it "+c.Verdict)
 		}
 		s.printf("quality %s\n", cmp.Or(strings.Join(says, "; "), fmt.Sprintf("not measured yet: paretopress check %s%s", p.id, s.dataFlag())))
+		if m.Refined != nil {
+			s.printf("        %v\n", m.Refined)
+		}
 		for _, line := range c.Lines {
 			if !c.Passed && line[0] == check.LabelProblem {
 				s.printf("problem %s\n", line[1])
@@ -120,7 +123,17 @@ func (p plan) trial(file front.File) *writer.Trial {
 // notes returns what a user must know of all files of the run.
 func (p plan) notes() []string {
 	overflows, _ := rundir.ReadOverflows(p.folder) // a run that cannot read them has failed
-	return space.OverflowNotes(overflows)
+	notes := space.OverflowNotes(overflows)
+	if folded(p.folder) {
+		notes = append(notes, "scales are folded into the norms, so LoRA adapters made for the original do not fit; --fold none makes a file that they fit")
+	}
+	return notes
+}
+
+// folded reports whether the files of a run have scales folded in.
+func folded(folder string) bool {
+	p, _ := rundir.ReadPrepared(folder) // a run that cannot read it has no files
+	return p != nil && p.Bank != nil && p.Bank.Fold != ""
 }
 
 // starts returns how a file of the run, whose path is absolute, is meant to be run.

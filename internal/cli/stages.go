@@ -52,6 +52,7 @@ const (
 	stageBegin = iota // the first candidates, after which many searches end
 	stageSearch
 	stageBetter
+	stageRefine
 	stageAnswers
 	stageBaselines
 	stageHeal
@@ -62,14 +63,18 @@ var endStages = []stage{
 	stageBegin:     {"building levels", 25},
 	stageSearch:    {"searching", 45},
 	stageBetter:    {"writing the file", 1},
+	stageRefine:    {"refining", 0}, // see refineWeight
 	stageAnswers:   {"measuring the result", 8},
 	stageBaselines: {"measuring baselines", 25},
 	stageHeal:      {"healing", 0}, // see healWeight
 	stageReport:    {"writing the report", 1},
 }
 
-// healWeight is the weight of stageHeal in runs that heal points.
-const healWeight = 100
+// The weights of stageRefine and stageHeal in runs that have them.
+const (
+	refineWeight = 100
+	healWeight   = 100
+)
 
 // course is how far the work behind a bar has come. It never goes back, and leaves room for the
 // stages that are still ahead: a stage takes its share of what the earlier ones have left, however
@@ -132,6 +137,7 @@ func (p *progress) drawRun(st payload.Status, trouble string) {
 		return
 	}
 	p.finish(toFile, "")
+	p.sayRefinings(st)
 	p.sayFiles(st)
 	if st.Search == nil { // the first file was all that was asked for
 		return
@@ -145,10 +151,15 @@ func (p *progress) drawRun(st payload.Status, trouble string) {
 	if between {
 		return
 	}
-	stages := endStages
+	stages := slices.Clone(endStages)
 	if st.Heals {
-		stages = slices.Clone(stages)
 		stages[stageHeal].weight = healWeight
+	}
+	if st.Refines {
+		stages[stageRefine].weight = refineWeight
+	}
+	if st.Refines && st.Time > 0 { // which takes nearly all of it
+		stages[stageRefine].weight *= 4
 	}
 	at, part, note := endStage(st, p.now())
 	p.reportStage(toEnd, stages, at, part, cmp.Or(trouble, note))
@@ -225,6 +236,8 @@ func endStage(st payload.Status, now time.Time) (at int, part float64, note stri
 			return stageBegin, round, note + counted
 		}
 		return stageSearch, part, note
+	case payload.PhaseRefine:
+		return refineStage(st, now)
 	case payload.PhaseFinalists:
 		if st.Group == 0 {
 			return stageAnswers, round, endStages[stageAnswers].does + counted
@@ -256,6 +269,50 @@ func roundOf(st payload.Status, building bool) float64 {
 		done += float64(a.Progress.Done) / float64(max(1, a.Progress.Total))
 	}
 	return min(1, build+(1-build)*done/float64(st.Batches))
+}
+
+// refineStage is like [fileStage] for refining. With a time limit, the clock says how far it is.
+func refineStage(st payload.Status, now time.Time) (at int, part float64, note string) {
+	part, counted := partOf(st.Pending)
+	from, to, does := 0.45, 0.9, "refining"
+	switch what := progressNote(st.Pending); what {
+	case payload.NoteWriting:
+		from, to, does = 0, 0.1, what
+	case payload.NoteGradients:
+		from, to, does = 0.1, 0.45, "refining: "+what
+	case payload.NoteJudging:
+		from, to, does = 0.9, 1, "refining: "+what
+	}
+	if counted == "" || len(st.Refinings) == 0 {
+		return stageRefine, 0, ""
+	}
+	mixes := float64(max(1, len(st.Files), len(st.Refinings)))
+	part = (float64(len(st.Refinings)-1) + from + (to-from)*part) / mixes
+	if st.Time > 0 && !st.Search.Started.IsZero() {
+		part = now.Sub(st.Search.Started).Seconds() / st.Time.Seconds()
+	}
+	return stageRefine, min(1, part), does + counted
+}
+
+// sayRefinings says once on how much text an answer is refined, and what has come of it.
+func (p *progress) sayRefinings(st payload.Status) {
+	var lines []string
+	for _, r := range st.Refinings {
+		if r.Verdict != nil {
+			lines = append(lines, "refined "+r.String())
+		} else if r.Fits {
+			lines = append(lines, fmt.Sprintf("refine  %s again, on the %s tokens that fit in the time", r.ID, count(r.Tokens)))
+		}
+	}
+	if st.NotRefined != "" {
+		lines = append(lines, "note    no further refining: "+st.NotRefined)
+	}
+	for _, line := range lines {
+		if !slices.Contains(p.refinings, line) {
+			p.refinings = append(p.refinings, line)
+			p.say("%s", line)
+		}
+	}
 }
 
 // healStage is like [fileStage] for healing, whose points are trained one after the other. Where

@@ -126,6 +126,8 @@ type File struct {
 	Window  int            `json:"window"`   // tokens of a window of the text
 	// Answers is one sentence on how the file answers prompts beside the base; empty: not checked.
 	Answers string `json:"answers,omitempty"`
+	// Folded is set if scales are folded into its norms, so that adapters of the base do not fit.
+	Folded bool `json:"folded,omitempty"`
 
 	Search string `json:"search,omitempty"` // flags that limited the search, such as "--time 2h"; empty: the first file
 	Recipe string `json:"recipe"`           // digest of the recipe that it was made by

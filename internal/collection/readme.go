@@ -105,6 +105,10 @@ func (p *page) sizes() {
 	}
 	p.block("\n*KL* is the Kullback-Leibler divergence from the original's predictions to the file's, in nats per token, with its standard error: 0 means no difference. " +
 		"*Same top token* is how often both find the same next token most likely. Both are measured on held-out text, and neither is a score on tasks.")
+	if slices.ContainsFunc(p.Files, func(f File) bool { return f.Folded }) {
+		p.block("Some large channels are scaled down in the norms and up in the matrices that read them, which keeps llama.cpp's kernels precise. " +
+			"LoRA adapters that were made for the original do not fit these files.")
+	}
 	if p.hasPicture() {
 		p.block("![KL divergence against file size](%s)", PictureFile)
 	}

@@ -55,6 +55,9 @@ const (
 	First       = "first.json"        // the mixes that the prices pick
 	Log         = "log"               // a file for each step: trials and the optimiser's state
 	Scores      = "scores"            // a file for each evaluation, named by its inputs' digest
+	Refinings   = "refine.json"       // the mixes that are refined, on how much text, and the verdicts
+	Refined     = "refined"           // a bank for each refined mix
+	Refining    = "refining"          // text, gradients and hidden states, while a mix is refined
 	Curve       = "curve.json"        // the candidates that `bench search` scores
 	Final       = "final.json"        // the candidates to score on held-out text
 	Left        = "left.json"         // baselines that there was no time for
@@ -115,6 +118,7 @@ type entry struct {
 // Files in subfolders.
 const (
 	byDigest   = `[0-9a-f]{12,64}(-[a-z]+)?\.(json|part|answers|txt|bin|safetensors)`
+	bankFiles  = `.+\.safetensors|[0-9]{6}|manifest\.json|\.lock`
 	modelFiles = `README\.md|(adapter_|generation_)?config\.json|(adapter_)?model.*\.safetensors(\.index\.json)?|tokenizer.*|` +
 		`(added_tokens|special_tokens_map|vocab)\.json|merges\.txt|chat_template\.(jinja|json)|\.paretopress\.json`
 )
@@ -134,6 +138,9 @@ var table = []entry{
 	{name: Final, in: Run, traits: Replaced},
 	{name: Left, in: Run, traits: Replaced},
 	{name: Curve, in: Run},
+	{name: Refining, in: Run, traits: Replaced | Local, files: bankFiles + `|states(-[0-9]+)?|text\.txt|[0-9]{4}\.txt`},
+	{name: Refined, in: Run, traits: Replaced | Local, files: bankFiles},
+	{name: Refinings, in: Run, traits: Replaced | Travels},
 	{name: Scores, in: Run, traits: Replaced, files: byDigest},
 	{name: Log, in: Run, files: `[0-9]{6}\.json`},
 	{name: First, in: Run},
@@ -142,7 +149,7 @@ var table = []entry{
 	{name: Costs, in: Run},
 	{name: Memory, in: Run, traits: Travels},
 	{name: Overflows, in: Run, traits: Travels},
-	{name: Tokens, in: Run, traits: Travels, files: `calibration|search|held-out`},
+	{name: Tokens, in: Run, traits: Travels, files: `calibration|further|search|held-out`},
 	{name: Space, in: Run, traits: Travels},
 	{name: Task, in: Run, traits: Travels},
 	{name: Imatrix, in: Run, traits: Travels},

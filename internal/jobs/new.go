@@ -33,6 +33,29 @@ func (j *Run) SetNew(fast bool) {
 	if j.ByTypes() && j.Method == MethodGuided && !j.Paced() {
 		set(&j.Device, DeviceAny)
 	}
+	if j.Method == MethodGuided && j.refinable() == nil {
+		set(&j.Refine, RefineAuto)
+	}
+	if j.foldable() {
+		set(&j.Fold, FoldAuto)
+	}
+}
+
+// Earlier returns the jobs that the same command was in earlier versions, before some of its
+// settings had a default. A run that began as one of them goes on so.
+func (j Run) Earlier() (all []Run) {
+	if j.Refine != "" && j.Refine != RefineAuto || j.Fold != "" && j.Fold != FoldAuto { // which no earlier command had
+		return nil
+	}
+	if j.Refine != "" || j.Fold != "" {
+		j.Refine, j.Fold = "", ""
+		all = append(all, j)
+	}
+	if j.Device == DeviceAny {
+		j.Device = ""
+		all = append(all, j)
+	}
+	return all
 }
 
 // SetNew sets the fields of a new training that its user left open, as [Run.SetNew] does.

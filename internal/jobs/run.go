@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -164,7 +165,8 @@ type Run struct {
 	// Schedule is the schedule of evopress: scaled (to the budget) or published (in the paper, for
 	// accelerators).
 	Schedule string `json:"schedule,omitempty" yaml:"schedule,omitempty"`
-	// Time is how long the search may evaluate candidates, such as 2h; 0 means until Budget is spent.
+	// Time is how long the search and refining may take after the first answer, such as 2h; 0 means
+	// until Budget is spent and the answers are refined once.
 	Time time.Duration `json:"time,omitempty" yaml:"time,omitempty"`
 	// Budget is the number of tokens that the search may evaluate candidates on.
 	Budget int64 `json:"budget" yaml:"budget"`
@@ -200,6 +202,12 @@ type Run struct {
 	// nf4 and fp4, with dense alone. If types have equal size, the first is used and, with a
 	// device, those that are faster there.
 	Types []string `json:"types,omitempty,flow" yaml:"types,omitempty,flow"`
+	// Fold says whether scales are folded into the norms of a GGUF file: [FoldAuto] or [FoldNone].
+	// Empty is none as well, and such a job judges weights on exact inputs, as the first versions did.
+	Fold string `json:"fold,omitempty" yaml:"fold,omitempty"`
+	// Refine says on how many tokens the answers are rounded again after the search: [RefineAuto],
+	// [RefineNone] or a number. Empty is the same as none.
+	Refine string `json:"refine,omitempty" yaml:"refine,omitempty"`
 	// Heal says which points to fine-tune at the end: best (the search's answers), size=VALUE (the
 	// best one of at most that size), front (all points with a score on held-out text) or, if it is
 	// empty, none.
@@ -242,6 +250,7 @@ func (j *Run) SetDefaults() {
 	if n, err := ParseContext(j.Context); err == nil {
 		j.Context = strconv.Itoa(n) // the same job as with a unit
 	}
+	j.sameRefine()
 	set(&j.Model, Builtin)
 	set(&j.SeqLen, 512)
 	set(&j.Space, SpaceQuant)
@@ -475,7 +484,7 @@ func (j Run) Validate() error {
 			return fmt.Errorf("--imatrix: it takes the place of --calibrate %s", j.Calibrate)
 		}
 	}
-	if err := j.validateHealing(); err != nil {
+	if err := cmp.Or(j.validateHealing(), j.validateRefining(), j.validateFold()); err != nil {
 		return err
 	}
 	switch j.Space {

@@ -24,13 +24,20 @@ const (
 // the inputs. Correlations of a few thousand tokens are partly chance, and rounding that makes use of
 // them does worse on other texts. See O. Ledoit and M. Wolf, A well-conditioned estimator for
 // large-dimensional covariance matrices, 2004.
-func Shrink(gram []float32, cols, tokens int) {
-	keep := float32(1 / (1 + ownShare + tokenShare*float64(cols)/float64(tokens)))
+func Shrink(gram []float32, cols, tokens int) { shrink(gram, cols, Kept(cols, tokens)) }
+
+// Kept returns the factor by which [Shrink] scales.
+func Kept(cols, tokens int) float64 {
+	return 1 / (1 + ownShare + tokenShare*float64(cols)/float64(tokens))
+}
+
+// shrink scales the elements of a matrix that are not on its diagonal.
+func shrink(gram []float32, cols int, keep float64) {
 	for i := range cols {
 		row := gram[i*cols:][:cols]
 		own := row[i]
 		for j := range row {
-			row[j] *= keep
+			row[j] *= float32(keep)
 		}
 		row[i] = own
 	}

@@ -1,6 +1,9 @@
 package packed
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Stack returns the matrix of the rows of several matrices of the same form, one below the other.
 // It is for forms whose rows are stored one by one: ggml's blocks, and integers in groups or rows.
@@ -33,4 +36,32 @@ func Stack(parts []Matrix) (Matrix, error) {
 		}
 	}
 	return Unpack(parts[0].Format(), rows, cols, all)
+}
+
+// Reorder returns the matrix whose row to[i] is row i of m, which has a form that [Stack] takes.
+func Reorder(m Matrix, to []int) (Matrix, error) {
+	rows, cols := m.Shape()
+	parts := slices.Clone(m.Parts())
+	for k, part := range parts {
+		bits := 8 * len(part.Data) / rows // of a row
+		if g, ok := m.(*Grouped); ok && part.Name == "zeros" {
+			bits = g.layout.Groups(cols) * g.layout.Bits // the last byte may be padded
+		}
+		parts[k].Data = make([]byte, len(part.Data))
+		for i, row := range to {
+			copyBits(parts[k].Data, row*bits, part.Data, i*bits, bits)
+		}
+	}
+	return Unpack(m.Format(), rows, cols, parts)
+}
+
+// copyBits copies n bits to a place that has zeros. Bits count from the lowest of each byte.
+func copyBits(dst []byte, to int, src []byte, from, n int) {
+	if n%8 == 0 {
+		copy(dst[to/8:], src[from/8:][:n/8])
+		return
+	}
+	for i := range n {
+		dst[(to+i)/8] |= src[(from+i)/8] >> ((from + i) % 8) & 1 << ((to + i) % 8)
+	}
 }

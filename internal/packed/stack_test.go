@@ -64,3 +64,28 @@ func TestStack(t *testing.T) {
 		}
 	}
 }
+
+func TestReorder(t *testing.T) {
+	const rows = 43
+	r := rand.New(rand.NewPCG(2, 9))
+	all := []Matrix{randomGGML(r, GGMLTypes()[0], rows, 2)}
+	for _, l := range []Layout{{3, 16, false}, {4, 0, false}, {5, 5, true}} { // rows of zeros end within bytes
+		g, _ := randomGrouped(r, rows, 83, l)
+		all = append(all, g)
+	}
+	for _, m := range all {
+		to := r.Perm(rows)
+		moved, err := Reorder(m, to)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, cols := m.Shape()
+		got, want := make([]float32, cols), make([]float32, cols)
+		for i, row := range to {
+			m.DecodeRows(i, 1, want)
+			if moved.DecodeRows(row, 1, got); fmt.Sprint(got) != fmt.Sprint(want) {
+				t.Fatalf("%s: row %d is not the former row %d", m.Format(), row, i)
+			}
+		}
+	}
+}

@@ -49,6 +49,8 @@ type Activities struct {
 	trains map[string]int  // steps of a training folder's last checkpoint
 	scored map[string]bool // "ask/candidate"
 	failed map[string]bool
+	judged int // refinings
+	turns  int // of Refine
 	calls  []string
 }
 
@@ -61,6 +63,8 @@ func (a *Activities) Register(r worker.ActivityRegistry) {
 		workflows.ActivityPick:         a.Pick,
 		workflows.ActivityAdvance:      a.Advance,
 		workflows.ActivityEvaluate:     a.Evaluate,
+		workflows.ActivityPlanRefining: a.PlanRefining,
+		workflows.ActivityRefine:       a.Refine,
 		workflows.ActivityFinalists:    a.Finalists,
 		workflows.ActivityReport:       a.Report,
 		workflows.ActivityWriteFiles:   a.WriteFiles,

@@ -26,10 +26,11 @@ type RunInput struct {
 	Method string `json:"method"`           // evopress, random
 	Seed   uint64 `json:"seed"`
 	Budget int64  `json:"budget"` // tokens; the update "extend" adds to it
-	// Time limits the search, beside the budget: 0 means no limit.
+	// Time limits the search, beside the budget, and refining: 0 means no limit.
 	Time   time.Duration `json:"time,omitempty"`
 	Heal   string        `json:"heal,omitempty"`
-	Quick  bool          `json:"quick,omitempty"` // end with the first answer, before any step, if the method has one
+	Refine bool          `json:"refine,omitempty"` // the answers are refined after the search
+	Quick  bool          `json:"quick,omitempty"`  // end with the first answer, before any step, if the method has one
 	Tuning Tuning        `json:"tuning,omitzero"`
 	// Attributes reports whether the namespace has the search attributes of this package, so that
 	// the workflows may set them; see workflows.RegisterAttributes. Setting a missing one would
@@ -252,6 +253,7 @@ type State struct {
 const (
 	EndedBudget      = "its budget was spent" // as displayed; State.Ended is empty then
 	EndedSmallBudget = "the budget is too small to compare candidates: the answer is the table's"
+	EndedPrices      = "prices say that no other mix is better"
 	EndedTime        = "its time was up"
 	EndedStopped     = "it was stopped"
 	EndedQuick       = "only the first answer was asked for" // see RunInput.Quick; the search has not begun
@@ -435,7 +437,9 @@ type File struct {
 	Path  string `json:"path"` // absolute
 	ID    string `json:"id"`   // of the point of the front in it
 	Bytes int64  `json:"bytes"`
-	New   bool   `json:"new,omitempty"` // this activity wrote it
+	// Refined is the number of tokens that the point was refined on; 0: it was not.
+	Refined int64 `json:"refined,omitempty"`
+	New     bool  `json:"new,omitempty"` // this activity wrote it
 }
 
 // Progress is the heartbeat of every activity, to be recorded at least every third of
@@ -464,6 +468,7 @@ const (
 	PhasePrepare   = "prepare"
 	PhaseBank      = "bank"
 	PhaseSearch    = "search"
+	PhaseRefine    = "refine" // if the job asks for it
 	PhaseFinalists = "finalists"
 	PhaseHeal      = "heal" // if the job asks for it
 	PhaseReport    = "report"
@@ -495,10 +500,13 @@ type Status struct {
 	Search     *State         `json:"search,omitempty"`
 	BatchDone  int            `json:"batch_done,omitempty"` // of the step in progress, or of the finalists
 	Batches    int            `json:"batches,omitempty"`
-	Group      int            `json:"group,omitempty"`  // of the finalists that are being scored, from 0
-	Groups     int            `json:"groups,omitempty"` // of these
-	Time       time.Duration  `json:"time,omitempty"`   // that the search may take; 0: no limit
-	Heals      bool           `json:"heals,omitempty"`  // points of the front will be fine-tuned
+	Group      int            `json:"group,omitempty"`       // of the finalists that are being scored, from 0
+	Groups     int            `json:"groups,omitempty"`      // of these
+	Time       time.Duration  `json:"time,omitempty"`        // that the search may take; 0: no limit
+	Heals      bool           `json:"heals,omitempty"`       // points of the front will be fine-tuned
+	Refines    bool           `json:"refines,omitempty"`     // the answers will be refined
+	Refinings  []Refining     `json:"refinings,omitempty"`   // that this workflow has begun; the last may be at work
+	NotRefined string         `json:"not_refined,omitempty"` // see [PlanRefiningResult.Note]
 	Report     *ReportResult  `json:"report,omitempty"`
 	Files      []File         `json:"files,omitempty"` // as far as they are written
 	Healing    *Healing       `json:"healing,omitempty"`

@@ -1,0 +1,167 @@
+package refine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/paretopress/paretopress/bank"
+	"github.com/paretopress/paretopress/evalworker/corpus"
+	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/evalworker/host"
+	"github.com/paretopress/paretopress/evalworker/rundir"
+	"github.com/paretopress/paretopress/evalworker/score"
+	"github.com/paretopress/paretopress/evalworker/selftext"
+	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/level"
+	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// Do goes on with the refining of a run that has a number, and returns its verdict. After a time
+// it ends at the next point from which nothing is lost, without a verdict; 0 is no limit. The run's
+// bank must have the levels of the mix.
+//
+// A mix whose refined form cannot be stored, or is not finite, gets a verdict that says so.
+func Do(ctx context.Context, h *host.Host, r *rundir.Run, number int, limit time.Duration, report payload.Reporter) (*payload.Verdict, error) {
+	all, err := r.ReadRefinings()
+	if err != nil {
+		return nil, err
+	}
+	if number < 0 || number >= len(all) {
+		return nil, fault.Mark(fault.ErrDamaged, fmt.Errorf("refine: %s has no entry %d", jobdir.Refinings, number))
+	}
+	if err := r.Space.Check(all[number].Candidate); err != nil {
+		return nil, fault.Mark(fault.ErrCandidate, err)
+	}
+	held, err := h.Slot(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	defer h.Pool.Release(held)
+	of := all[number]
+	w := Work{Levels: r.Assignment(of.Candidate), Scratch: filepath.Join(r.Folder, jobdir.Refining), Memory: 2 * h.Options.Cache / int64(h.Options.Slots)}
+	if w.Slot, err = h.Pool.Differentiable(held); err != nil {
+		return nil, err
+	}
+	if w.From, err = h.Bank(r); err != nil {
+		return nil, err
+	}
+	if w.Into, err = h.OpenBank(r.RefinedDir(of.Bank), of.Bank); err != nil {
+		return nil, err
+	}
+	took := startClock(filepath.Join(w.Scratch, fmt.Sprintf("%06d", number)))
+	complete := false
+	if w.Windows, err = windowsOf(ctx, r, of, w, took, report); err == nil {
+		complete, err = w.Do(ctx, func() bool { return took.save() > limit && limit > 0 }, report)
+	}
+	v := &payload.Verdict{}
+	if complete {
+		v.Seconds = took.seconds()
+		err = judge(ctx, h, r, w, v, all[:number], of.Levels, report)
+	}
+	switch {
+	case errors.Is(err, fault.ErrJob), errors.Is(err, fault.ErrNotFinite): // the run has its file all the same
+		v.Failed = err.Error()
+	case err != nil || !complete:
+		return nil, err
+	}
+	if number == len(all)-1 { // no other mix waits for the gradients
+		_ = os.RemoveAll(w.Scratch) // Plan tries again, if the run's own folder is this one
+	}
+	return v, nil
+}
+
+// windowsOf returns the windows of a refining, some of which the model may have to write now.
+func windowsOf(ctx context.Context, r *rundir.Run, of rundir.Refining, w Work, took *clock, report payload.Reporter) ([][]int32, error) {
+	windows, err := givenWindows(r)
+	if err != nil {
+		return nil, err
+	}
+	if len(windows) < of.Given {
+		return nil, fault.Mark(fault.ErrDamaged, fmt.Errorf("refine: %s has too few windows", furtherFile(r)))
+	}
+	if windows = slices.Clip(windows[:of.Given]); of.Written == 0 {
+		return windows, nil
+	}
+	path, seqLen := filepath.Join(w.Scratch, fmt.Sprint(of.Written), jobdir.Text), r.Prepared.SeqLen
+	if _, err := os.Stat(path); err != nil {
+		// A run that searched on the model's own text wrote it with the job's seed.
+		o := selftext.Options{Texts: of.Written, Tokens: seqLen, Seed: ^r.Job.Seed, Like: windows}
+		err := selftext.Write(ctx, w.Slot, path, o, func(done int) {
+			if done%(8*seqLen) == 0 {
+				took.save()
+			}
+			report(payload.Progress{Done: int64(done), Total: int64(of.Written * seqLen), Unit: "tokens", Note: payload.NoteWriting})
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	text, err := corpus.Read(path, "")
+	if err != nil {
+		return nil, err
+	}
+	written, err := text.Cut(w.Slot.Checkpoint, seqLen, of.Written)
+	return append(windows, written.Tokens...), err
+}
+
+// judge sets the KL divergences of a verdict, on windows of the search. The held-out ones are left
+// for figures that no choice depends on.
+func judge(ctx context.Context, h *host.Host, r *rundir.Run, w Work, v *payload.Verdict, earlier rundir.Refinings, levels string, report payload.Reporter) error {
+	part, err := r.Windows(rundir.PartSearch)
+	if err != nil {
+		return err
+	}
+	part = part.Pick(part.Spread(jobs.MinWindows))
+	kl := func(b *bank.Bank) (float64, error) {
+		variants, err := host.Variants(r, w.Slot, []level.Assignment{w.Levels}, b)
+		if err != nil {
+			return 0, err
+		}
+		s, err := score.Windows(ctx, h, w.Slot, part, variants[0], true, func(p payload.Progress) { p.Note = payload.NoteJudging; report(p) })
+		if err != nil {
+			return 0, err
+		}
+		return s.Means().KL.Value, nil
+	}
+	if at := slices.IndexFunc(earlier, func(e rundir.Refining) bool { return e.Levels == levels && e.Verdict != nil && e.Verdict.Failed == "" }); at >= 0 {
+		v.Before = earlier[at].Verdict.Before
+	} else if v.Before, err = kl(w.From); err != nil {
+		return err
+	}
+	v.After, err = kl(w.Into)
+	return err
+}
+
+// clock adds up the time of a piece of work over its attempts, in a file.
+type clock struct {
+	path   string
+	before float64 // seconds
+	began  time.Time
+}
+
+func startClock(path string) *clock {
+	c := &clock{path: path, began: time.Now()}
+	_ = durable.ReadJSON(path, &c.before) // the first attempt has none
+	return c
+}
+
+func (c *clock) seconds() float64 { return c.before + time.Since(c.began).Seconds() }
+
+// save stores the time so far, and returns the part of this attempt.
+func (c *clock) save() time.Duration {
+	_ = durable.Write(c.path, durable.EncodeJSON(c.seconds())) // if the disk is full, the work says so
+	return time.Since(c.began)
+}
+
+// ScratchBytes returns the disk space for the hidden states of so many tokens: those in use, the
+// saved ones and their replacement.
+func ScratchBytes(c model.Config, tokens int64) int64 { return 3 * evaluator.StreamBytes(c, tokens) }

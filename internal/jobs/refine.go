@@ -1,0 +1,63 @@
+package jobs
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+)
+
+// Values of Run.Refine beside a number of tokens.
+const (
+	RefineAuto = "auto" // on the calibration text, and on more if Run.Time allows
+	RefineNone = "none"
+)
+
+// MostRefineTokens is the largest number of tokens that a job refines on.
+const MostRefineTokens = 1 << 20
+
+// Refines reports whether the job asks for its answers to be refined.
+func (j Run) Refines() bool { return j.Refine != "" && j.Refine != RefineNone }
+
+// RefineTokens returns the number of tokens that a valid job first refines on, at most.
+func (j Run) RefineTokens() int64 {
+	if n, err := ParseTokens(j.Refine); err == nil {
+		return n
+	}
+	return j.CalibrationTokens
+}
+
+// refinable returns an error that says why a job's answers cannot be refined, or nil.
+func (j Run) refinable() error {
+	switch {
+	case j.Target == "" && j.Memory == "" && len(j.Sizes) == 0:
+		return errors.New("a whole front has no single answer: give --size or --target")
+	case j.Heal != "":
+		return errors.New("--heal changes the weights after the search too: give one of them")
+	case j.Quantizes() && !slices.Contains([]string{QuantRTN, QuantImatrix}, j.QuantMethod),
+		j.Space == SpaceSparsity && !slices.Contains([]string{"wanda", "magnitude"}, j.SparsityMethod):
+		return nil
+	}
+	return errors.New("it is for levels that feed their errors back, as those of --quant-method cd and --sparsity-method sparsegpt do")
+}
+
+// sameRefine writes a number of tokens without a unit, so that 64k and 64000 are the same job.
+func (j *Run) sameRefine() {
+	if n, err := ParseTokens(j.Refine); err == nil {
+		j.Refine = strconv.FormatInt(n, 10)
+	}
+}
+
+// validateRefining checks Refine.
+func (j Run) validateRefining() error {
+	if !j.Refines() {
+		return nil
+	}
+	if n, err := ParseTokens(j.Refine); j.Refine != RefineAuto && (err != nil || n < int64(j.SeqLen) || n > MostRefineTokens) {
+		return fmt.Errorf("--refine: %q is not %s, %s or a number of tokens from %d to 1M, such as 64k", j.Refine, RefineAuto, RefineNone, j.SeqLen)
+	}
+	if err := j.refinable(); err != nil {
+		return fmt.Errorf("--refine: %w", err)
+	}
+	return nil
+}

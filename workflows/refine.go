@@ -1,0 +1,91 @@
+package workflows
+
+import (
+	"fmt"
+	"time"
+
+	"go.temporal.io/sdk/temporal"
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// refine refines the answers, one after the other, and then on more text while the job's time
+// lasts, which counts from began. Each better one is written at once. It returns why it ended
+// early, if it did.
+func (p *pipeline) refine(ctx workflow.Context, began time.Time) (ended string, err error) {
+	ask := payload.PlanRefiningInput{Folder: p.in.Folder}
+	left := func() time.Duration { return max(1, p.in.Time-workflow.Now(ctx).Sub(began)) }
+	for {
+		if err := p.enter(ctx, payload.PhaseRefine); err != nil {
+			return "", err
+		}
+		if p.in.Time > 0 {
+			ask.Left = left()
+		}
+		plan, err := do[payload.PlanRefiningResult](turn(ctx, turnFile), p.in.Tuning, ActivityPlanRefining, "what to refine", ask)
+		if err != nil {
+			return "", err
+		}
+		if p.status.NotRefined = plan.Note; ask.Verdict != nil && ask.Verdict.Better() {
+			if err := p.early(ctx); err != nil {
+				return "", err
+			}
+		}
+		if plan.Next == nil {
+			return "", nil
+		}
+		p.status.Refinings = append(p.status.Refinings, *plan.Next)
+		if err := p.enter(ctx, payload.PhaseRefine); err != nil {
+			return "", err
+		}
+		var limit time.Duration
+		if p.in.Time > 0 && !plan.Next.Fits {
+			limit = left()
+		}
+		verdict, ended, err := p.refineOne(ctx, plan, limit)
+		if ended == payload.EndedTime {
+			p.status.NotRefined = "its time was up; --resume with a longer --time goes on where refining stood"
+			return "", nil
+		}
+		if verdict == nil {
+			return ended, err
+		}
+		p.status.Refinings[len(p.status.Refinings)-1].Verdict = verdict
+		ask.Judged, ask.Verdict = plan.Next.Number, verdict
+	}
+}
+
+// refineOne sends a refining until it has a verdict. It ends without one if the run is stopped, or
+// after a time limit that is not 0. A pause takes effect at once, and costs the block in progress.
+func (p *pipeline) refineOne(ctx workflow.Context, plan payload.PlanRefiningResult, limit time.Duration) (_ *payload.Verdict, ended string, err error) {
+	work, cancel := workflow.WithCancel(ctx)
+	defer cancel()
+	workflow.Go(work, func(ctx workflow.Context) {
+		stopped, err := true, error(nil)
+		if limit > 0 {
+			stopped, err = workflow.AwaitWithTimeout(ctx, limit, func() bool { return p.control.Stop })
+		} else {
+			err = workflow.Await(ctx, func() bool { return p.control.Stop })
+		}
+		if err != nil { // the work is over
+			return
+		}
+		if ended = payload.EndedTime; stopped {
+			ended = payload.EndedStopped
+		}
+		cancel()
+	})
+	in := payload.RefineInput{Folder: p.in.Folder, Number: plan.Next.Number, Shared: plan.Shared}
+	var res payload.RefineResult
+	for res.Verdict == nil && err == nil {
+		err = p.holding(work, func(ctx workflow.Context) (err error) {
+			res, err = do[payload.RefineResult](ctx, p.in.Tuning, ActivityRefine, fmt.Sprintf("%s on %d tokens", plan.Next.ID, plan.Next.Tokens), in)
+			return err
+		})
+	}
+	if ended != "" && ctx.Err() == nil && temporal.IsCanceledError(err) {
+		return nil, ended, nil
+	}
+	return res.Verdict, "", err
+}
