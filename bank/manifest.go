@@ -25,11 +25,16 @@ type Header struct {
 	// Fold has the scales that were folded into the model before its levels were built, as package
 	// model writes them. The levels fit only that form of it. Empty: none.
 	Fold string `json:"fold,omitempty"`
+	// Rotation is the size of the blocks in which the levels are stored rotated; 0: they are not.
+	Rotation int `json:"rotation,omitempty"`
 }
 
 // ID returns a digest of the header, 64 hexadecimal digits.
 func (h Header) ID() string {
 	about := fmt.Appendf(nil, "paretopress bank %d\n%q\n%q\n%q\n", version, h.Model, h.Calibration, h.Operators)
+	if h.Rotation > 0 {
+		about = fmt.Appendf(about, "rotation %d\n", h.Rotation)
+	}
 	sum := sha256.Sum256(append(about, h.Fold...))
 	return hex.EncodeToString(sum[:])
 }
@@ -89,8 +94,8 @@ func (h Header) match(dir string, want Header) error {
 	switch {
 	case h.Model != want.Model:
 		return fmt.Errorf("%w: %s was built from model %s, not %s", ErrOtherModel, dir, short(h.Model), short(want.Model))
-	case h.Fold != want.Fold:
-		return fmt.Errorf("%w: %s was built with other scales folded into the model", ErrOtherBuild, dir)
+	case h.Fold != want.Fold || h.Rotation != want.Rotation:
+		return fmt.Errorf("%w: %s was built with other scales folded into the model, or another rotation", ErrOtherBuild, dir)
 	case h != want:
 		return fmt.Errorf("%w: %s was built with calibration %s and operators %q, not %s and %q",
 			ErrOtherBuild, dir, short(h.Calibration), h.Operators, short(want.Calibration), want.Operators)

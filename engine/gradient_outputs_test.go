@@ -20,8 +20,8 @@ func totalKL(t *testing.T, m *Model, windows [][]int32, v model.Variant) (sum fl
 	return sum
 }
 
-// TestOutputGramsPredictKL adds a vector to all outputs of the last module. No attention follows, so
-// the positions are independent, and the Gram matrix must give the KL divergence.
+// TestOutputGramsPredictKL adds a vector to all outputs of the last module. No attention follows,
+// so the positions are independent, and the Gram matrix must give the KL divergence.
 func TestOutputGramsPredictKL(t *testing.T) {
 	dense := tinyModels()["gpt2"]
 	m, windows := dense.load(t, 2), dense.Windows(slices.Repeat([]int{60}, 40)...)
@@ -44,8 +44,8 @@ func TestOutputGramsPredictKL(t *testing.T) {
 	require.InEpsilon(t, want, totalKL(t, m, windows, model.Variant{last.Name: shifted}), 0.1)
 }
 
-// TestOutputGramsInRuns checks that runs of rows are the blocks on the diagonal of the whole matrix,
-// whatever the threads.
+// TestOutputGramsInRuns checks that runs of rows are the blocks on the diagonal of the whole
+// matrix, whatever the threads.
 func TestOutputGramsInRuns(t *testing.T) {
 	eachFamily(t, func(t *testing.T, ck *model.Checkpoint, windows [][]int32) {
 		var all []map[string][]Gram
@@ -77,7 +77,8 @@ func (c coarse) Round(x []float32) {
 	}
 }
 
-// TestInputCostPredictsKL rounds the inputs of each matrix in turn, stacks of experts and heads too.
+// TestInputCostPredictsKL rounds the inputs of each matrix in turn, stacks of experts and heads
+// too.
 func TestInputCostPredictsKL(t *testing.T) {
 	const by = coarse(1.0 / 16)
 	eachFamily(t, func(t *testing.T, ck *model.Checkpoint, _ [][]int32) {

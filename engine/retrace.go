@@ -21,8 +21,8 @@ type Streams interface {
 	io.WriterAt
 }
 
-// Deviation holds the sums by which the modules that share an input can make up for the errors of the
-// modules before them. With x̃ the input in the variant and x in the dense model, the Gram is
+// Deviation holds the sums by which the modules that share an input can make up for the errors of
+// the modules before them. With x̃ the input in the variant and x in the dense model, the Gram is
 // Σ x̃·x̃ᵀ, and at most one of Shift and Drift is set. Neither is for the last stack of experts.
 //
 // A window's first position is left out of both, and other errors are cut to three times the
@@ -50,10 +50,10 @@ func StreamBytes(c model.Config, tokens int64) int64 {
 // way. s has their states before the block, unless that is block 0, and gets those after it. Block
 // Config.Layers is the head.
 //
-// For each input of modules in forward order, Retrace calls visit with its deviation if want accepts
-// one of the modules. visit returns their replacements, which count from then on. Until then they
-// are dense, whatever v says; all other units are as in v, which must not make a sub-block
-// narrower. An error leaves s unspecified.
+// For each input of modules in forward order, Retrace calls visit with its deviation if want
+// accepts one of the modules. visit returns their replacements, which count from then on. Until
+// then they are dense, whatever v says; all other units are as in v, which must not make a
+// sub-block narrower. An error leaves s unspecified.
 //
 // The sums do not depend on the number of threads. Memory holds one batch and one input's
 // sums, which visit may keep.
@@ -246,8 +246,8 @@ func (t *retrace) ask(zero Gram, advanced []int, observe func(*batch, *Deviation
 	return err
 }
 
-// observe adds a batch to the deviation of an input. The variant's states are lost. With advance, the
-// dense ones pass the branch.
+// observe adds a batch to the deviation of an input. The variant's states are lost. With advance,
+// the dense ones pass the branch.
 func (t *retrace) observe(b *batch, step, input int, sums *Deviation, advance bool) error {
 	m, br := t.m, t.m.branches[step]
 	_, mixture := br.mixer.(experts)

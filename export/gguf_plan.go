@@ -29,6 +29,8 @@ type tensor struct {
 	kind    packed.GGMLType
 	decide  func() packed.GGMLType // chooses the 16-bit type when the tensor is written; nil: kind
 	content content
+
+	rotation int // size of the blocks in which it is rotated; 0: it is not
 }
 
 // bytes returns the size of the tensor without padding.
@@ -81,7 +83,10 @@ func plan(ck *model.Checkpoint, cand model.Variant, o GGUFOptions) (*file, error
 		}
 	}
 	p.placeholders()
-	return p.file, p.file.keys(ck, o.Name)
+	if err := p.file.keys(ck, o.Name); err != nil {
+		return nil, err
+	}
+	return p.file, p.file.addRotation()
 }
 
 // check returns an error if the candidate has a unit that the model does not have.
@@ -194,6 +199,9 @@ func (p *planner) level(t *tensor, l model.Replacement, rows order) error {
 	}
 	if r, c := l.Weights.Shape(); r != n || c != cols {
 		return fmt.Errorf("export: %s is %dx%d; the weights for it are %dx%d", t.unit, n, cols, r, c)
+	}
+	if r, ok := l.Weights.(packed.Rotated); ok {
+		l.Weights, t.rotation = r.Matrix, r.Block
 	}
 	if g, ok := l.Weights.(*packed.GGML); ok {
 		data, stride := g.Data(), int(g.Bytes())/n

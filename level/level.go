@@ -223,10 +223,11 @@ func InputsOf(format string) model.Rounding {
 }
 
 // KernelInputs returns how llama.cpp rounds the inputs of a matrix at the level on a CPU; nil if it
-// has none of ggml's quantized types.
-func (l Level) KernelInputs() model.Rounding {
+// has none of ggml's quantized types. rotation is the size of the blocks in which the matrix is
+// rotated, or 0.
+func (l Level) KernelInputs(rotation int) model.Rounding {
 	if t, ok := l.GGML(); ok {
-		return quant.InputsOfGGML(t)
+		return quant.InputsOfGGML(t, rotation)
 	}
 	return nil
 }
@@ -322,9 +323,17 @@ func NewFactor(gram []float32, cols, tokens int) (*Factor, error) {
 // Build builds the level of a module's weights, rows x cols and row-major. f is nil if the level
 // needs no calibration: see [Level.Needs]. The result can be the weights of a [model.Replacement].
 func (l Level) Build(w []float32, rows, cols int, f *Factor) (packed.Matrix, error) {
+	rotates := f != nil && f.Rotation > 0 && l.Calibrated()
+	if rotates {
+		w = slices.Clone(w)
+		packed.Rotate(w, f.Rotation)
+	}
 	p, err := l.operator.Build(w, rows, cols, f)
 	if err != nil {
 		return nil, err
+	}
+	if rotates {
+		p = packed.Rotated{Matrix: p, Block: f.Rotation}
 	}
 	if got, want := p.Bytes(), l.Bytes(rows, cols); got != want {
 		return nil, fmt.Errorf("level %v of a %d x %d matrix takes %d bytes, was to take %d", l, rows, cols, got, want)

@@ -37,6 +37,9 @@ func openGGUF(f *file) (_ *Checkpoint, err error) {
 	if c.config, err = ggufConfig(g, byName); err != nil {
 		return nil, err
 	}
+	if tensors, err = c.unrotate(g, tensors); err != nil {
+		return nil, err
+	}
 	if tensors, err = c.unfuse(tensors); err != nil {
 		return nil, err
 	}

@@ -34,8 +34,8 @@ func idle(key string) bool {
 func (m *ggufMeta) checkKeys() error {
 	for _, entry := range m.g.Metadata {
 		key, own := strings.CutPrefix(entry.Key, m.prefix)
-		// The matrices that these keys name expect rotated inputs.
-		rotated := strings.HasPrefix(entry.Key, "prism.")
+		// Such keys describe a rotation of inputs, of which one kind is known.
+		rotated := strings.HasPrefix(entry.Key, "prism.") && !slices.Contains(knownRotationKeys, strings.TrimPrefix(entry.Key, RotationKeys))
 		if rotated || own && !m.read[key] && !idle(key) && !m.off(key) {
 			return fault.Unsupported("metadata key %s, with which the model computes something else", entry.Key)
 		}

@@ -40,7 +40,7 @@ func (c Config) Structure() (_ Config, known bool) {
 func structureOf(g *gguf.File, listing Config) *Config {
 	e, m := listing.Experts, ggufMeta{g: g, prefix: listing.Arch + ".", read: map[string]bool{}}
 	routed := e.Count > 1 && e.Used > 0 && e.Used <= e.Count && e.Groups == 1
-	if e.Count > 0 && !routed || !m.off("expert_weights_scale") || !m.off("expert_gating_func") || !g.Bool(m.prefix+"rope.scaling.finetuned", true) {
+	if e.Count > 0 && !routed || rotates(g) || !m.off("expert_weights_scale") || !m.off("expert_gating_func") || !g.Bool(m.prefix+"rope.scaling.finetuned", true) {
 		return nil
 	}
 	tensors := map[string]Tensor{}

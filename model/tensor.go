@@ -21,6 +21,8 @@ type Tensor struct {
 	data  []byte
 	pairs int // if positive, rows are stored in rotary pairs, in heads of this size; see storedRow
 
+	rotation int // see [Tensor.Rotation]
+
 	compressed several // if not nil, the weights are stored in several arrays and kind is notDecoded
 }
 
@@ -75,6 +77,9 @@ func (t Tensor) DecodeRows(first, n int, dst []float32) {
 	if t.compressed != nil {
 		t.compressed.decodeRows(first, n, dst)
 		return
+	}
+	if t.rotation > 0 {
+		defer packed.Rotate(dst, t.rotation)
 	}
 	stride := t.rowBytes()
 	if t.pairs == 0 {

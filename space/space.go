@@ -78,7 +78,12 @@ func SizesOf(ck *model.Checkpoint, job jobs.Run) (sizes Sizes, err error) {
 		if err != nil {
 			return sizes, err
 		}
-		sizes.GGUF = &n
+		if sizes.GGUF = &n; job.Rotate {
+			if _, err := ck.Config().RotationBlock(); err != nil {
+				return sizes, fault.Job("--rotate: %w", err)
+			}
+			n.Fixed += export.RotationBytes(ck.Config())
+		}
 		if job.Space == jobs.SpaceJoint {
 			if sizes.Dropped, err = droppedBytes(ck, n.Fixed); err != nil {
 				return sizes, err

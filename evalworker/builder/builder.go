@@ -192,12 +192,18 @@ func (b *Builder) put(m *moduleLevels) error {
 	return nil
 }
 
-// Factor returns what operators need to know of the input that some modules share.
+// Factor returns what operators need to know of the input that some modules share. If the bank's
+// levels are rotated, it rotates the Gram matrix in place.
 func (b *Builder) Factor(ctx context.Context, g evaluator.Gram) (*obs.Factor, error) {
+	rotation := b.rotation(g)
+	if rotation > 0 {
+		rotateGram(onThreads(ctx, b.Threads), g.Sum, g.Cols, rotation)
+	}
 	f, err := b.Edition.New(onThreads(ctx, b.Threads), g.Sum, g.Cols, g.Tokens)
 	if err != nil {
 		return nil, fault.Job("builder: Hessian of %s: %w", g.Modules[0], err)
 	}
+	f.Rotation = rotation
 	for _, module := range g.Modules { // also those that have their levels already or get none
 		w, err := model.Dense(b.Checkpoint, module)
 		if err != nil {

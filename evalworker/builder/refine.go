@@ -71,7 +71,12 @@ func aiming(sums evaluator.Deviation, f *obs.Factor, byInput bool) func(dense mo
 	if move == nil {
 		move = sums.Shift
 	}
-	f.Solve(move, byInput)
+	if f.Rotation > 0 {
+		packed.Rotate(move, f.Rotation)
+	}
+	if f.Solve(move, byInput); f.Rotation > 0 {
+		packed.Rotate(move, f.Rotation)
+	}
 	// Shrinking has scaled the correlations down, where a regression adds to the diagonal.
 	kernel.Scale(move, float32(aimShare*obs.Kept(sums.Cols, sums.Tokens)))
 	if sums.Drift != nil {

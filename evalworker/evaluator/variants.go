@@ -6,6 +6,7 @@ import (
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 )
@@ -90,16 +91,19 @@ func (s *Slot) AsLlamaCpp(v model.Variant, levels level.Assignment) (model.Varia
 			continue
 		}
 		r, replaced := v[m.Name]
-		l := levels[m.Name]
+		l, rotation := levels[m.Name], 0
+		if stored, ok := r.Weights.(packed.Rotated); ok {
+			rotation = stored.Block
+		}
 		if !replaced {
 			t, err := s.Checkpoint.Tensor(m.Name)
 			if err != nil {
 				return nil, err
 			}
-			r = model.Replacement{Name: l.String(), Weights: t.Weights()}
+			r, rotation = model.Replacement{Name: l.String(), Weights: t.Weights()}, t.Rotation()
 			l, _ = level.Parse(t.Type) // floating-point numbers have no level
 		}
-		if inputs := l.KernelInputs(); inputs != nil {
+		if inputs := l.KernelInputs(rotation); inputs != nil {
 			r.Inputs = inputs
 			out[m.Name] = r
 		}

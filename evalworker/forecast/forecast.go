@@ -123,8 +123,8 @@ func searchTime(job jobs.Run, each time.Duration) (took time.Duration, tokens in
 	return took, min(job.Budget, int64(float64(took)/float64(max(each, 1))*float64(job.SeqLen)))
 }
 
-// The time to refine, in times of scoring as many tokens: for the gradients, which all answers share,
-// and for each answer.
+// The time to refine, in times of scoring as many tokens: for the gradients, which all answers
+// share, and for each answer.
 const (
 	gradientPasses = 2
 	refinePasses   = 4

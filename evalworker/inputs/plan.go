@@ -63,6 +63,11 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 			middle = append(middle, []byte(p.Experts))
 		}
 		p.Bank = o.BankHeader(edition, all, middle...)
+		if o.Job.Rotate {
+			if p.Bank.Rotation, err = ck.Config().RotationBlock(); err != nil {
+				return nil, nil, fault.Job("--rotate: %w", err)
+			}
+		}
 		if before != nil && before.Bank != nil {
 			p.Bank.Fold = before.Bank.Fold
 		} else if fold, known := o.knownFold(); known && o.folds(r) {

@@ -17,9 +17,9 @@ import (
 
 // addInputCosts adds the costs of rounding a module's inputs to those of its levels. base has the
 // sampled rows.
-func addInputCosts(costs map[string]bank.Cost, g evaluator.InputGradient, rows []int, base *model.Matrix) error {
+func addInputCosts(costs map[string]bank.Cost, g evaluator.InputGradient, rows []int, base *model.Matrix, rotation int) error {
 	for _, t := range packed.GGMLTypes() { // runs with other types share the bank
-		by := level.OfGGML(t).KernelInputs()
+		by := level.OfGGML(t).KernelInputs(rotation)
 		if _, known := costs[by.String()]; known || base.Cols%t.Block() != 0 {
 			continue
 		}
@@ -34,13 +34,14 @@ func addInputCosts(costs map[string]bank.Cost, g evaluator.InputGradient, rows [
 
 // addInputPrices adds what a module's inputs cost to the products of the levels of its unit.
 func addInputPrices(products []float64, levels []level.Level, b *bank.Bank, texts []Text, module string, predictions int) error {
+	rotation := b.Header().Rotation
 	for _, text := range texts {
 		costs, err := b.Costs(text.Digest, module)
 		if err != nil {
 			return err
 		}
 		for i, l := range levels {
-			by := l.KernelInputs()
+			by := l.KernelInputs(rotation)
 			if by == nil {
 				continue
 			}
@@ -49,7 +50,7 @@ func addInputPrices(products []float64, levels []level.Level, b *bank.Bank, text
 				return fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s has no price of inputs in %v of %s", b.Dir(), by, module))
 			}
 			for j, other := range levels {
-				if other.KernelInputs() == by {
+				if other.KernelInputs(rotation) == by {
 					products[i*len(levels)+j] += c.Error / float64(predictions)
 				}
 			}

@@ -208,7 +208,7 @@ func (s *Sampler) changes(ck *model.Checkpoint, module string, g evaluator.Gradi
 		out[l.String()] = sample.cost(changes[i])
 	}
 	if s.run.Prepared.AsLlamaCpp {
-		return out, addInputCosts(out, g.(evaluator.InputGradient), sample.rows, base)
+		return out, addInputCosts(out, g.(evaluator.InputGradient), sample.rows, base, s.bank.Header().Rotation)
 	}
 	return out, nil
 }

@@ -2,6 +2,7 @@ package price
 
 import (
 	"maps"
+	"math"
 
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/rundir"
@@ -64,6 +65,11 @@ func ruleOut(h *host.Host, r *rundir.Run) error {
 			break
 		}
 		maps.Copy(peaks, some)
+	}
+	if block := b.Header().Rotation; block > 0 { // one large input becomes 32 of 1/√block its size
+		for module := range peaks {
+			peaks[module] *= max(1, 32/math.Sqrt(float64(block)))
+		}
 	}
 	overflows, err := space.Overflows(r.Space, r.Levels, peaks)
 	if err != nil || overflows == nil {

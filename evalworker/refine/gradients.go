@@ -17,8 +17,8 @@ import (
 )
 
 // The largest runs of rows that absorb each other's errors: of the modules that write to the
-// residual stream, and of all others. For SmolLM2-135M-Instruct, whole matrices and the gradients of
-// all windows, in place of every second, gained nothing.
+// residual stream, and of all others. For SmolLM2-135M-Instruct, whole matrices and the gradients
+// of all windows, in place of every second, gained nothing.
 const (
 	lastRows  = 4096
 	otherRows = 1024

@@ -36,6 +36,9 @@ func runVersions(r *rundir.Run) map[string]string {
 	if r.Job.Fold != "" {
 		all["fold"] = "1"
 	}
+	if r.Job.Rotate {
+		all["rotate"] = "1"
+	}
 	if r.Job.Refines() {
 		all["refine"] = refine.Version
 	}

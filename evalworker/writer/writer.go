@@ -377,6 +377,9 @@ func (in Input) size(x *Subject) (int64, error) {
 		return 0, fault.Mark(fault.ErrJob, err)
 	}
 	size := sizes.Fixed
+	if x.Bank != nil && x.Bank.Header().Rotation > 0 {
+		size += export.RotationBytes(c)
+	}
 	for _, unit := range sizes.Units() {
 		n := sizes.Assigned(unit)
 		if t, ok := types[unit]; ok {

@@ -16,6 +16,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/writer"
+	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobs"
 	library "github.com/paretopress/paretopress/internal/llama"
@@ -67,7 +68,7 @@ func (s *session) printEnd(p plan, f front.Front) {
 	var m start.Model // the commands are those of the last file
 	modelfile := ""
 	for _, file := range f.Files {
-		if m = p.starts(f, file); p.job.Deployable != jobs.DeployableGGUF {
+		if m = p.starts(f, file); p.job.Deployable != jobs.DeployableGGUF || m.Rotated {
 			continue
 		}
 		var err error
@@ -124,6 +125,9 @@ func (p plan) trial(file front.File) *writer.Trial {
 func (p plan) notes() []string {
 	overflows, _ := rundir.ReadOverflows(p.folder) // a run that cannot read them has failed
 	notes := space.OverflowNotes(overflows)
+	if p.job.Rotate {
+		notes = append(notes, export.RotationNote)
+	}
 	if folded(p.folder) {
 		notes = append(notes, "scales are folded into the norms, so LoRA adapters made for the original do not fit; --fold none makes a file that they fit")
 	}
@@ -138,7 +142,7 @@ func folded(folder string) bool {
 
 // starts returns how a file of the run, whose path is absolute, is meant to be run.
 func (p plan) starts(f front.Front, file front.File) start.Model {
-	m := start.Model{Path: file.Path, Split: file.Split}
+	m := start.Model{Path: file.Path, Split: file.Split, Rotated: p.job.Rotate}
 	if f.Shares != nil {
 		m.Cache = &f.Shares.Cache
 	}

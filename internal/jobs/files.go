@@ -25,6 +25,9 @@ func (j Run) Files() (files []File) {
 	if j.Deployable == DeployableGGUF {
 		suffix = ".gguf"
 	}
+	if j.Rotate {
+		suffix = RotatedSuffix + suffix
+	}
 	add := func(size string, bytes int64) {
 		size = strings.ReplaceAll(size, " ", "")
 		files = append(files, File{strings.TrimSuffix(j.ModelName(), ".gguf") + "-" + size + suffix, size, bytes})

@@ -11,16 +11,24 @@ const (
 	FoldNone = "none"
 )
 
-// foldable reports whether the job makes GGUF files by a method for which scales were measured to
-// pay.
+// RotatedSuffix ends the names of the files of a job with Run.Rotate, before ".gguf".
+const RotatedSuffix = "-hadamard"
+
+// foldable reports whether the job makes GGUF files by a method for which scales and rotations were
+// measured to pay.
 func (j Run) foldable() bool {
 	return j.Deployable == DeployableGGUF && slices.Contains([]string{QuantCD, QuantGPTQ}, j.QuantMethod)
 }
 
-// validateFold checks Fold.
+// validateFold checks Fold and Rotate.
 func (j Run) validateFold() error {
-	if j.Fold == FoldAuto && !j.foldable() {
+	switch {
+	case j.Fold == FoldAuto && !j.foldable():
 		return errors.New("--fold: it is for GGUF files that --quant-method cd or gptq rounds")
+	case j.Rotate && (!j.foldable() || j.Space != SpaceQuant):
+		return errors.New("--rotate: it is for GGUF files of --space quant that --quant-method cd or gptq rounds")
+	case j.Rotate && j.Heal != "":
+		return errors.New("--rotate: such files cannot be healed; leave out one of --rotate and --heal")
 	}
 	return oneOf("--fold", j.Fold, "", FoldAuto, FoldNone)
 }

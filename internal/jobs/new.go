@@ -36,7 +36,9 @@ func (j *Run) SetNew(fast bool) {
 	if j.Method == MethodGuided && j.refinable() == nil {
 		set(&j.Refine, RefineAuto)
 	}
-	if j.foldable() {
+	if j.Rotate { // which evens out the inputs by itself
+		set(&j.Fold, FoldNone)
+	} else if j.foldable() {
 		set(&j.Fold, FoldAuto)
 	}
 }
@@ -44,7 +46,7 @@ func (j *Run) SetNew(fast bool) {
 // Earlier returns the jobs that the same command was in earlier versions, before some of its
 // settings had a default. A run that began as one of them goes on so.
 func (j Run) Earlier() (all []Run) {
-	if j.Refine != "" && j.Refine != RefineAuto || j.Fold != "" && j.Fold != FoldAuto { // which no earlier command had
+	if j.Refine != "" && j.Refine != RefineAuto || j.Fold != "" && j.Fold != FoldAuto || j.Rotate { // which no earlier command had
 		return nil
 	}
 	if j.Refine != "" || j.Fold != "" {

@@ -203,8 +203,11 @@ type Run struct {
 	// device, those that are faster there.
 	Types []string `json:"types,omitempty,flow" yaml:"types,omitempty,flow"`
 	// Fold says whether scales are folded into the norms of a GGUF file: [FoldAuto] or [FoldNone].
-	// Empty is none as well, and such a job judges weights on exact inputs, as the first versions did.
+	// Empty is none as well, and such a job judges weights on exact inputs, as the first versions
+	// did.
 	Fold string `json:"fold,omitempty" yaml:"fold,omitempty"`
+	// Rotate stores the matrices of a GGUF file rotated, for a llama.cpp that rotates their inputs.
+	Rotate bool `json:"rotate,omitempty" yaml:"rotate,omitempty"`
 	// Refine says on how many tokens the answers are rounded again after the search: [RefineAuto],
 	// [RefineNone] or a number. Empty is the same as none.
 	Refine string `json:"refine,omitempty" yaml:"refine,omitempty"`

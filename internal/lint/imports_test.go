@@ -33,7 +33,7 @@ var arrows = map[string][]string{
 	"internal/joblog":                  {"workflows"},
 	"internal/metrics":                 {"workflows", "workflows/payload"},
 	"internal/jobs":                    {"internal/device", "search", "nas", "sparseft", "objective", "internal/durable", "internal/fault", "internal/plaintext", "internal/jobdir"},
-	"evalworker/evaluator":             {"engine", "level", "bank", "nas", "model", "internal/fault", "internal/hub", "internal/machine"},
+	"evalworker/evaluator":             {"engine", "level", "bank", "nas", "model", "internal/packed", "internal/fault", "internal/hub", "internal/machine"},
 	"evalworker/writer":                {"model/gguf", "bank", "evalworker/corpus", "evalworker/evaluator", "evalworker/training", "export", "internal/durable", "internal/fault", "internal/packed", "level", "model", "sparseft", "workflows/payload"},
 	"evalworker/builder":               {"internal/kernel", "bank", "evalworker/evaluator", "internal/fault", "internal/machine", "internal/obs", "internal/packed", "level", "model", "workflows/payload", "internal/jobs"},
 	"evalworker/speed":                 {"internal/device", "evalworker/corpus", "evalworker/evaluator", "export", "internal/durable", "internal/fault", "internal/kernel", "level", "model", "objective", "search", "workflows/payload"},

@@ -51,6 +51,9 @@ func Unpack(format string, rows, cols int, parts []Part) (Matrix, error) {
 	if form, ok := strings.CutPrefix(format, formatLowRank); ok {
 		return unpackLowRank(form, rows, cols, parts)
 	}
+	if form, ok := strings.CutPrefix(format, formatRotated); ok {
+		return unpackRotated(form, rows, cols, parts)
+	}
 	due, build, err := formOf(format, rows, cols)
 	if err != nil {
 		return nil, err

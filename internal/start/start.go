@@ -25,6 +25,7 @@ type Model struct {
 	Cache   *jobs.Cache // nil: the runtime's default
 	Split   string      // llama.cpp's flags that share it out between a card and the CPU
 	Threads int         // that its speed is of; 0: the runtime's default
+	Rotated bool        // only a recent llama.cpp runs it
 	// Sampling has the settings in the file, by their names in generation_config.json.
 	Sampling map[string]any
 }
@@ -77,7 +78,7 @@ func (m Model) All(runtime, modelfile string) Lines {
 	if runtime == jobs.DeployableVLLM && m.Adapter != "" {
 		l.Notes = append(l.Notes, fmt.Sprintf("requests must ask for the model %q: under its own name vLLM serves the folder without the adapter", vllmAdapter))
 	}
-	if runtime != jobs.DeployableGGUF {
+	if runtime != jobs.DeployableGGUF || m.Rotated {
 		return l
 	}
 	if modelfile != "" {

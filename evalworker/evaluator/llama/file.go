@@ -57,7 +57,7 @@ func ownFile(ck *model.Checkpoint, held packed.GGMLType) (f file, ok bool) {
 		if kind == packed.BF16 {
 			kind = packed.F16
 		}
-		if !ok || kind != held {
+		if t, err := ck.Tensor(unit.Name); !ok || kind != held || err == nil && t.Rotation() > 0 {
 			return f, false
 		}
 	}
