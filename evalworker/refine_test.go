@@ -158,7 +158,7 @@ func TestRefiningIsPlanned(t *testing.T) {
 	require.EqualValues(t, 256, plan(0, 0, 0).Next.Tokens)
 	require.Nil(t, plan(0, 1.1, 0).Next)
 	require.Zero(t, stands(), "a worse form stands")
-	require.Nil(t, plan(0, 0.8, 39*time.Second).Next, "not twice as much text")
+	require.Contains(t, plan(0, 0.8, 39*time.Second).Note, "twice the text would take about 41s")
 	require.Equal(t, 16, stands())
 
 	more := plan(0, 0, 80*time.Second).Next
@@ -169,4 +169,31 @@ func TestRefiningIsPlanned(t *testing.T) {
 	require.Equal(t, 16, stands())
 	require.NotNil(t, plan(1, 0.7, time.Hour).Next)
 	require.Equal(t, 64, stands())
+}
+
+// TestAnswersStayWhileRefined gives a finished run of two sizes more time. An answer that has been
+// refined again, and not measured yet, must not lose its file to a smaller model.
+func TestAnswersStayWhileRefined(t *testing.T) {
+	folder := runtest.NewFolder(t, modeltest.Folder(t), func(j *jobs.Run) {
+		refined(j)
+		j.Target, j.Sizes, j.Types = "", []string{"26kB", "30kB"}, []string{"q4_0", "q5_0", "q8_0"}
+	})
+	runtest.Run(t, folder, Options{})
+	want := runtest.DecodeFront(t, folder).Files
+	w := NewWorkbench(Options{})
+	defer func() { _ = w.Close() }()
+	ask, again := payload.PlanRefiningInput{Folder: folder, Left: time.Hour}, []string{}
+	for {
+		plan, err := w.PlanRefining(t.Context(), ask, runtest.Quiet)
+		require.NoError(t, err)
+		if plan.Next == nil {
+			break
+		}
+		again = append(again, plan.Next.ID)
+		ask.Judged, ask.Verdict = plan.Next.Number, &payload.Verdict{Before: 1, After: 1e-9, Seconds: 3600}
+	}
+	require.ElementsMatch(t, []string{want[0].ID, want[1].ID}, again)
+	_, err := w.Report(t.Context(), payload.ReportInput{Folder: folder, Partial: true}, runtest.Quiet)
+	require.NoError(t, err)
+	require.Equal(t, want, runtest.DecodeFront(t, folder).Files)
 }

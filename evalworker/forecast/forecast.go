@@ -10,6 +10,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/evalworker/price"
+	"github.com/paretopress/paretopress/evalworker/refine"
 	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/score"
@@ -26,7 +27,7 @@ type Forecast struct {
 	Refine  time.Duration `json:"refine"`   // to refine the answers: once, or for as long as the job's time lasts
 	HeldOut time.Duration `json:"held_out"` // to score the front and its baselines
 	// Disk is how many bytes the run stores until it has its first answer, beside that. DiskMost is
-	// the most that it can come to if the search asks for every level.
+	// the most that it can come to if the search asks for every level, with one round of refining.
 	Disk     int64 `json:"disk"`
 	DiskMost int64 `json:"disk_most"`
 }
@@ -108,6 +109,9 @@ func Measure(ctx context.Context, h *host.Host, job jobs.Run) (Forecast, error) 
 	}
 	out.HeldOut = time.Duration(min(int64(models*windows), share)) * each
 	out.Disk, out.DiskMost = t.bytes, t.most
+	if out.Refine > 0 {
+		out.DiskMost += refine.DiskBytes(s.Config(), job.RefineTokens()) + int64(max(1, len(job.Sizes)))*t.bytes
+	}
 	return out, nil
 }
 
@@ -136,13 +140,17 @@ func refineTime(job jobs.Run, windows int, each time.Duration) time.Duration {
 	switch {
 	case !job.Refines():
 		return 0
-	case job.Time > 0:
-		return job.Time
 	case job.Refine != jobs.RefineAuto:
 		windows = int(job.RefineTokens()) / job.SeqLen
 	}
 	answers := max(1, len(job.Sizes))
-	return each * time.Duration(windows*(gradientPasses+answers*refinePasses)+(1+2*answers)*jobs.MinWindows)
+	round := func(windows int) time.Duration {
+		return each * time.Duration(windows*(gradientPasses+answers*refinePasses)+(1+2*answers)*jobs.MinWindows)
+	}
+	if job.Time > 0 {
+		return min(job.Time, round(windows)+round(jobs.MostRefineTokens/job.SeqLen))
+	}
+	return round(windows)
 }
 
 // mostLevels returns the greatest number of levels that a unit of a run has.

@@ -62,7 +62,7 @@ func Plan(ctx context.Context, h *host.Host, in payload.PlanRefiningInput) (out 
 	}
 	defer h.Pool.Release(s)
 	windows := 0
-	if windows, out.Note = p.windows(s, in.Left); windows == 0 {
+	if windows, out.Note = p.windows(s, in.Left, in.Verdict != nil && in.Judged >= len(p.answers)); windows == 0 {
 		return out, nil
 	}
 	if err := p.add(s, windows); err != nil {
@@ -125,8 +125,8 @@ func (p *planner) next() *payload.Refining {
 const writingCost = 1.25
 
 // windows returns the number of windows to refine the answers on next. If it is 0, a note may say
-// why.
-func (p *planner) windows(s *evaluator.Slot, left time.Duration) (n int, note string) {
+// why. spent says that the time has just gone into more text.
+func (p *planner) windows(s *evaluator.Slot, left time.Duration, spent bool) (n int, note string) {
 	r, c := p.run, s.Config()
 	switch {
 	case !evaluator.InEngine(c):
@@ -153,8 +153,11 @@ func (p *planner) windows(s *evaluator.Slot, left time.Duration) (n int, note st
 		most, seconds = max(most, last.Windows()), seconds+last.Verdict.Seconds/float64(last.Windows())
 	}
 	n = int(min(left.Seconds()/(writingCost*seconds), float64(jobs.MostRefineTokens/r.Prepared.SeqLen)))
-	if _, free, known := machine.DiskOf(r.Folder); known && int64(n) > free/2/ScratchBytes(c, int64(r.Prepared.SeqLen)) {
-		n = int(free / 2 / ScratchBytes(c, int64(r.Prepared.SeqLen)))
+	if left > 0 && !spent && 2*most*r.Prepared.SeqLen <= jobs.MostRefineTokens {
+		note = fmt.Sprintf("twice the text would take about %v, more than is left of --time", time.Duration(2*float64(most)*writingCost*seconds+1)*time.Second)
+	}
+	if _, free, known := machine.DiskOf(r.Folder); known && int64(n) > free/2/stateBytes(c, int64(r.Prepared.SeqLen)) {
+		n = int(free / 2 / stateBytes(c, int64(r.Prepared.SeqLen)))
 		note = "the disk has no room for the hidden states of more text"
 	}
 	if n < 2*most {

@@ -162,6 +162,17 @@ func (c *clock) save() time.Duration {
 	return time.Since(c.began)
 }
 
-// ScratchBytes returns the disk space for the hidden states of so many tokens: those in use, the
+// stateBytes returns the disk space for the hidden states of so many tokens: those in use, the
 // saved ones and their replacement.
-func ScratchBytes(c model.Config, tokens int64) int64 { return 3 * evaluator.StreamBytes(c, tokens) }
+func stateBytes(c model.Config, tokens int64) int64 { return 3 * evaluator.StreamBytes(c, tokens) }
+
+// DiskBytes returns the disk space that refining on so many tokens takes while it lasts: for hidden
+// states, and for half of each Gram matrix of gradients in 16 bits.
+func DiskBytes(c model.Config, tokens int64) int64 {
+	n := stateBytes(c, tokens)
+	c, _ = c.Structure()
+	for _, m := range c.Modules() {
+		n += int64(m.Rows/m.Count) * int64(runOf(m))
+	}
+	return n
+}

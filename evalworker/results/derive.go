@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math"
 	"path/filepath"
 	"slices"
@@ -240,7 +241,11 @@ func (p *reportBuilder) readFinal(name string) error {
 	if err != nil {
 		return err
 	}
-	first, refined := len(p.finals), p.refinings.Banks()
+	// An answer that was refined since has no score, and would lose its place to a smaller model.
+	if p.partial && name == jobdir.Final && !maps.Equal(ask.Refined, p.refinings.Banks()) {
+		return nil
+	}
+	first := len(p.finals)
 	for i, t := range ask.Trials {
 		phenotype, digest, err := r.IdentifyIn(ask.Ask, t, part)
 		if err != nil {
@@ -254,8 +259,7 @@ func (p *reportBuilder) readFinal(name string) error {
 			return fmt.Errorf("evalworker: candidate %d of %s has no score", i, name)
 		}
 		f := &finalScore{candidate: t.Candidate, phenotype: phenotype}
-		// The mix may have been refined, or on more text, since it was measured.
-		if ok && s.Failed == "" && ask.Refined[phenotype] == refined[phenotype] {
+		if ok && s.Failed == "" {
 			f.score, f.answers = &s, r.ReadAnswers(digest)
 		}
 		p.finals = append(p.finals, f)

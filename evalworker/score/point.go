@@ -75,7 +75,7 @@ func (p *Point) describe(c *export.Card) {
 		c.Notes = append(c.Notes, FoldNote)
 	}
 	if p.Refined != nil {
-		c.Notes = append(c.Notes, fmt.Sprintf("The weights were %v.", p.Refined))
+		c.Notes = append(c.Notes, fmt.Sprintf("The weights were %v; `--refine %d` repeats that.", p.Refined, p.Refined.Tokens))
 	}
 	for _, note := range space.OverflowNotes(p.Run.Overflows) {
 		c.Notes = append(c.Notes, note+".")

@@ -461,13 +461,16 @@ type answerReport struct {
 	Measured *report.Timing `json:"measured,omitempty"`
 	Adapter  string         `json:"adapter,omitempty"` // that the scores are with
 	Trial    *writer.Trial  `json:"trial,omitempty"`   // of the file in llama.cpp
+	// Refined says on how much text the answer was refined, and what that gained; absent: it was
+	// not.
+	Refined *front.Refined `json:"refined,omitempty"`
 }
 
 // answersOf lists the answers of the front of a run.
 func answersOf(p plan, front front.Front) (all []answerReport) {
 	timings, _ := results.ReadTimings(p.folder) // without them there is the forecast
 	for _, m := range front.Answers() {
-		a := answerReport{ID: m.ID, Bytes: m.Bytes}
+		a := answerReport{ID: m.ID, Bytes: m.Bytes, Refined: m.Refined}
 		if m.Decode > 0 {
 			a.Speed = 1e9 / float64(m.Decode)
 		}

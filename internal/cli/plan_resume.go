@@ -178,7 +178,11 @@ func (s *session) sameJob(ctx context.Context, p *plan, given jobs.Run, keys []s
 	if err != nil || len(others) == 0 {
 		return err
 	}
-	return usagef("--resume: the run in %s has %s; continue it without what differs, or take another folder", p.folder, strings.Join(others, ", "))
+	hint := ""
+	if slices.Contains(keys, "refine") && p.job.Refines() {
+		hint = "; --time refines it on more text"
+	}
+	return usagef("--resume: the run in %s has %s; continue it without what differs, or take another folder%s", p.folder, strings.Join(others, ", "), hint)
 }
 
 // differences names the settings with the given keys that are not the same in two jobs.

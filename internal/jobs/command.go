@@ -35,6 +35,10 @@ func (j Run) CommandLine() (string, error) {
 	pairs := settings.Content[0].Content
 	for i := 0; i < len(pairs); i += 2 { // keys are the names of flags
 		value := pairs[i+1].Value
+		if pairs[i+1].Tag == "!!bool" { // which is left out if it is false
+			line += " --" + pairs[i].Value
+			continue
+		}
 		for k, item := range pairs[i+1].Content {
 			value += strings.Repeat(",", min(k, 1)) + item.Value
 		}

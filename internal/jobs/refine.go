@@ -38,7 +38,7 @@ func (j Run) refinable() error {
 		j.Space == SpaceSparsity && !slices.Contains([]string{"wanda", "magnitude"}, j.SparsityMethod):
 		return nil
 	}
-	return errors.New("it is for levels that feed their errors back, as those of --quant-method cd and --sparsity-method sparsegpt do")
+	return errors.New("these levels cannot be refined; those of --quant-method cd and --sparsity-method sparsegpt can")
 }
 
 // sameRefine writes a number of tokens without a unit, so that 64k and 64000 are the same job.

@@ -44,6 +44,12 @@ func TestRefineAndFold(t *testing.T) {
 	}
 }
 
+func TestRotateInCommandLine(t *testing.T) {
+	line, err := Run{Rotate: true, Refine: RefineAuto}.CommandLine()
+	require.NoError(t, err)
+	require.Contains(t, line, " --rotate --refine auto")
+}
+
 // TestEarlier checks that a command finds the runs that it began before it refined and folded,
 // unless it now asks for something else.
 func TestEarlier(t *testing.T) {

@@ -92,7 +92,7 @@ var arrows = map[string][]string{
 	"internal/workpool":                {},
 	"internal/float16":                 {},
 	"internal/jobdir":                  {},
-	"evalworker/forecast":              {"bank", "evalworker/builder", "evalworker/corpus", "evalworker/evaluator", "evalworker/host", "evalworker/inputs", "evalworker/price", "evalworker/results", "evalworker/rundir", "evalworker/score", "evalworker/selftext", "export", "internal/jobs", "internal/kernel", "level", "model", "search", "workflows/payload"},
+	"evalworker/forecast":              {"bank", "evalworker/builder", "evalworker/corpus", "evalworker/evaluator", "evalworker/host", "evalworker/inputs", "evalworker/price", "evalworker/refine", "evalworker/results", "evalworker/rundir", "evalworker/score", "evalworker/selftext", "export", "internal/jobs", "internal/kernel", "level", "model", "search", "workflows/payload"},
 	"evalworker/front":                 {"evalworker/writer", "export", "internal/durable", "internal/fault", "internal/jobdir", "internal/jobs", "objective", "search"},
 	"evalworker/host":                  {"bank", "evalworker/evaluator", "evalworker/evaluator/llama", "evalworker/rundir", "internal/fault", "internal/jobs", "level", "model", "search", "workflows/payload"},
 	"evalworker/inputs":                {"evalworker/speed", "bank", "evalworker/builder", "evalworker/corpus", "evalworker/evaluator", "evalworker/evaluator/llama", "evalworker/host", "evalworker/price", "evalworker/rundir", "evalworker/selftext", "evalworker/task", "evalworker/training", "internal/durable", "internal/fault", "internal/generaltext", "internal/hub", "internal/jobdir", "internal/jobs", "level", "model", "model/imatrix", "search", "space", "workflows/payload"},

@@ -48,7 +48,7 @@ func (r Refining) String() string {
 	case v.Failed != "":
 		return text + " has failed, and the mix stays as it was: " + v.Failed
 	case v.Better():
-		return fmt.Sprintf("%s has a KL of %.3g, %.0f %% below the first rounding's", text, v.After, 100*(1-v.After/v.Before))
+		return fmt.Sprintf("%s has a KL %.0f %% below the first rounding's, on the windows of the search", text, 100*(1-v.After/v.Before))
 	default:
 		return fmt.Sprintf("%s has a KL of %.3g, so the first rounding stays, with %.3g", text, v.After, v.Before)
 	}
