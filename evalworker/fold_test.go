@@ -1,6 +1,8 @@
 package evalworker
 
 import (
+	"encoding/binary"
+	"math"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -109,4 +111,16 @@ func TestWhatFitsTheSource(t *testing.T) {
 	training := trainingtest.Folder(t, func(j *jobs.Training) { j.Model, j.ModelDigest, j.Config = tiny, plain.Prepared.Model, "" })
 	_, err := w.Export(t.Context(), ExportInput{Folder: folded.Folder, Point: "best", Delta: finetune(t, training, 1).Delta, Format: "gguf", MaxWindows: 1, Out: filepath.Join(t.TempDir(), "m.gguf")}, runtest.Quiet)
 	require.ErrorContains(t, err, "--fold none")
+}
+
+// TestFoldedMixture writes the file of a mixture, whose router reads the folded norm too. Writing
+// fails unless the file scores as the candidate does.
+func TestFoldedMixture(t *testing.T) {
+	g, path := modeltest.KnownMixture(), filepath.Join(t.TempDir(), "m.gguf")
+	binary.LittleEndian.PutUint32(g.Tensor("blk.0.ffn_norm.weight").Data, math.Float32bits(30))
+	runtest.WriteFile(t, path, g.Bytes())
+	w := NewWorkbench(Options{})
+	defer func() { _ = w.Close() }()
+	r, _ := foldedRun(t, w, path, jobs.FoldAuto, "q6_K", "q5_K")
+	require.Contains(t, r.Prepared.Bank.Fold, "ffn_norm")
 }

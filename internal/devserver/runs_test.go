@@ -281,6 +281,7 @@ func TestRuns(t *testing.T) {
 		{"cancelled", &flowtest.Activities{}, cancelled},
 		{"shared", &flowtest.Activities{Ranges: [][2]int{{0, 8}}}, shared},
 		{"trained", &flowtest.Activities{}, trained},
+		{"refined", &flowtest.Activities{Picks: true, Files: 1}, refined},
 		{"healed", &flowtest.Activities{}, healed},
 		{"subnets", &flowtest.Activities{}, subnets},
 		{"submitted", &flowtest.Activities{}, submitted},
@@ -551,6 +552,27 @@ func healed(r *rig, acts *flowtest.Activities) {
 	require.Equal(r.t, 1, st.Healing.Done)
 	require.Equal(r.t, []string{"c000001: step 5: the loss is NaN"}, st.Healing.Failed)
 	r.saveAll(map[string]string{"compress": "healed", "search": workflows.SearchID("healed"), "finetune": workflows.HealID("healed", "c000000"), "failing": workflows.HealID("healed", "c000001")})
+}
+
+// A run with a time refines its answer twice, and gives the machine back while it is paused.
+func refined(r *rig, acts *flowtest.Activities) {
+	held, cancelled := new(atomic.Int32), new(atomic.Int32)
+	acts.Hook = func(ctx context.Context, name string, _ any) error {
+		if name != workflows.ActivityRefine || held.Add(1) > 1 {
+			return nil
+		}
+		return untilCancelled(ctx, cancelled, payload.Progress{Done: 2, Total: 8, Unit: "blocks"})
+	}
+	in := input("refined")
+	in.Refine, in.Time = true, time.Hour
+	run := r.start(in)
+	r.await("refining", func() bool { return held.Load() == 1 })
+	require.True(r.t, r.update("refined", workflows.UpdatePause).Paused)
+	r.await("machine given back", func() bool { return cancelled.Load() == 1 && len(r.status("refined").Pending) == 0 })
+	require.False(r.t, r.update("refined", workflows.UpdateResume).Paused)
+	require.NoError(r.t, run.Get(r.ctx, nil))
+	require.Len(r.t, r.status("refined").Refinings, 2)
+	r.saveAll(map[string]string{"compress": "refined"})
 }
 
 // A search for subnetworks passes updates on to its training: it is paused, resumed and stopped.
