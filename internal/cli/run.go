@@ -87,7 +87,7 @@ the command starts its own.`,
 	s.storeFlag(f)
 	f.IntVar(&rf.port, "port", 0, "port of the embedded server (0: a free one)")
 	f.IntVar(&rf.uiPort, "ui-port", 0, "port of the embedded UI (0: a free one)")
-	briefHelp(cmd, "size", "memory", "context", "model", "text", "deployable", "target", "time", "refine", "rotate", "heal", "file", "out", "resume", "quick", "detach", "dry-run", "data", "json")
+	briefHelp(cmd, "size", "memory", "context", "model", "text", "deployable", "target", "time", "heal", "file", "out", "resume", "quick", "detach", "dry-run", "data", "json")
 	return cmd
 }
 
