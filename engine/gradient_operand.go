@@ -168,13 +168,14 @@ func (o *operand) product(first, n int, w *panels, x rows, accumulate bool) {
 	}
 }
 
-// addOuter adds aᵀ·b to dst, [a.cols x b.cols].
-func (m *Model) addOuter(dst []float32, a, b *operand) {
+// addOuter divides the chunks of positions evenly among some sums, [a.cols x b.cols] each, and adds
+// to each its part of aᵀ·b.
+func (m *Model) addOuter(a, b *operand, sums ...[]float32) {
 	left, right := a.left(m), b.right(m)
 	m.pool.Run(ceil(a.cols, gramRows)/gramRows, func(i int) {
 		first := i * gramRows
 		for c, w := range right {
-			w.product(dst[first*b.cols:], b.cols, left.from(c*a.cols+first), min(gramRows, a.cols-first), 0, w.count(), true)
+			w.product(sums[c*len(sums)/len(right)][first*b.cols:], b.cols, left.from(c*a.cols+first), min(gramRows, a.cols-first), 0, w.count(), true)
 		}
 	})
 }

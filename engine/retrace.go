@@ -34,6 +34,10 @@ type Deviation struct {
 	// Drift is Σ e·x̃ᵀ, [Hidden x Cols], for the last module of a branch. e is what the module's
 	// output, with dense weights, lacks for the residual stream to become the dense model's.
 	Drift []float32
+	// Chance is whichever of the two is set, with the sign of half of the text changed. What holds
+	// for all of the text cancels, and what remains is as large as the sum's own noise. A text of
+	// up to 256 tokens is not divided, so all of its sum counts as chance.
+	Chance []float32
 }
 
 // retraceTokens is the size of the batches of Retrace. Medians are taken in each, so it must not
@@ -235,6 +239,11 @@ func (t *retrace) ask(zero Gram, advanced []int, observe func(*batch, *Deviation
 	for _, sum := range append(slices.Clone(sums.Own), sums.Sum) {
 		mirror(sum, sums.Cols)
 	}
+	for _, first := range [][]float32{sums.Shift, sums.Drift} { // so far, the sums of the two halves
+		for i, a := range first {
+			first[i], sums.Chance[i] = a+sums.Chance[i], a-sums.Chance[i]
+		}
+	}
 	t.m.Trim() // visit needs the memory
 	t.inputs, t.errors = [2]operand{}, operand{}
 	made, err := t.visit(sums)
@@ -283,7 +292,7 @@ func (t *retrace) observe(b *batch, step, input int, sums *Deviation, advance bo
 		return t.addGram(sums)
 	}
 	t.addDifference(t.outputs[denseSide].data, t.outputs[variantSide].data, t.outputs[denseSide].ld)
-	t.addErrors(b, &sums.Drift)
+	t.addErrors(b, &sums.Drift, &sums.Chance)
 	return t.addGram(sums)
 }
 
@@ -343,18 +352,18 @@ func (t *retrace) addShift(b *batch, sums *Deviation) {
 	t.errors.reset(b.rows, sums.Cols)
 	t.errors.clear()
 	t.addDifference(t.inputs[denseSide].data, t.inputs[variantSide].data, t.inputs[denseSide].ld)
-	t.addErrors(b, &sums.Shift)
+	t.addErrors(b, &sums.Shift, &sums.Chance)
 }
 
 // errorLimit is the size to which errors are cut, in medians of their batch.
 const errorLimit = 3
 
-// addErrors adds the products of the errors of a batch with the variant's inputs to a sum, which it
-// makes if there is none.
-func (t *retrace) addErrors(b *batch, sum *[]float32) {
+// addErrors adds the products of the errors of a batch with the variant's inputs to a sum for each
+// half of the batch. It makes the sums if there are none.
+func (t *retrace) addErrors(b *batch, first, second *[]float32) {
 	e, x := &t.errors, &t.inputs[variantSide]
-	for _, first := range b.start {
-		clear(e.row(first))
+	for _, start := range b.start {
+		clear(e.row(start))
 	}
 	sizes := make([]float64, e.n)
 	for i := range sizes {
@@ -366,8 +375,8 @@ func (t *retrace) addErrors(b *batch, sum *[]float32) {
 			kernel.Scale(e.row(i), float32(limit/size))
 		}
 	}
-	if *sum == nil {
-		*sum = machine.Floats(e.cols * x.cols)
+	if *first == nil {
+		*first, *second = machine.Floats(e.cols*x.cols), machine.Floats(e.cols*x.cols)
 	}
-	t.m.addOuter(*sum, e, x)
+	t.m.addOuter(e, x, *first, *second)
 }

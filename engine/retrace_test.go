@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/model"
 )
@@ -150,4 +151,28 @@ func TestRetraceMatchesReference(t *testing.T) {
 		shifts++
 	}
 	require.GreaterOrEqual(t, shifts, 2*dense.Layers-1)
+}
+
+// TestRetraceChance checks that what both halves of a text have in common cancels in Chance, and
+// nothing else does.
+func TestRetraceChance(t *testing.T) {
+	dense := tinyModels()["llama"]
+	m, changed := dense.load(t, 2), dense.clone()
+	first := m.Config().Modules()[0].Name
+	for i := range changed.Weights[first+".weight"] {
+		changed.Weights[first+".weight"][i] *= 1 + float32(i%5-2)/50
+	}
+	levels, texts := model.Variant{first: changed.level(first)}, dense.Windows(64, 64)
+	chanceOf := func(halves ...[]int32) (sizes []float64) {
+		windows := slices.Concat(slices.Repeat(halves[:1], 4), slices.Repeat(halves[1:], 4))
+		for name, d := range retraced(t, m, windows, levels) {
+			if sum := slices.Concat(d.Shift, d.Drift); name != first && slices.Max(sum) > 0 {
+				sizes = append(sizes, float64(kernel.Dot(d.Chance, d.Chance)/kernel.Dot(sum, sum)))
+			}
+		}
+		require.NotEmpty(t, sizes)
+		return sizes
+	}
+	require.Less(t, slices.Max(chanceOf(texts[0], texts[0])), 1e-9)
+	require.Greater(t, slices.Min(chanceOf(texts[0], texts[1])), 0.01)
 }

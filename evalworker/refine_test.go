@@ -60,7 +60,7 @@ func TestRefiningPays(t *testing.T) {
 			j.Space, j.Target, j.Deployable, j.QuantMethod, j.Types = jobs.SpaceSparsity, "sparsity=0.5", "", "", nil
 		}, 0.95},
 		"rotated": {func(j *jobs.Run) { trained(j); j.Rotate = true }, 0.92},
-		"mixture": {func(j *jobs.Run) { j.Model = mixture }, 0.95},
+		"mixture": {func(j *jobs.Run) { j.Model, j.CalibrationTokens = mixture, 1024 }, 0.95},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if testing.Short() {

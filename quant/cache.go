@@ -16,7 +16,7 @@ import (
 // have the same products (https://github.com/ggml-org/llama.cpp/pull/21038).
 type Cache struct {
 	Type   CacheType
-	Mixed  int     // numbers that are mixed, a power of 2; 0: none
+	Mixed  int     // numbers that are mixed, a power of 2 from 4 on; 0: none
 	Scale  float32 // of FP8
 	sorted *order  // nil: blocks have the channels as they are
 }
@@ -108,23 +108,8 @@ func (o *order) blocks(x []float32, round func(*[cacheBlock]float32)) {
 
 // mix multiplies groups of numbers by the orthonormal Hadamard matrix.
 func (c Cache) mix(x []float32) {
-	if c.Mixed == 0 {
-		return
-	}
-	scale := float32(1 / math.Sqrt(float64(c.Mixed)))
-	for from := 0; from < len(x); from += c.Mixed {
-		group := x[from:][:c.Mixed]
-		for half := 1; half < len(group); half *= 2 {
-			for i := 0; i < len(group); i += 2 * half {
-				for j := i; j < i+half; j++ {
-					a, b := group[j], group[j+half]
-					group[j], group[j+half] = a+b, a-b
-				}
-			}
-		}
-		for i := range group {
-			group[i] *= scale
-		}
+	if c.Mixed > 0 {
+		packed.Rotate(x, c.Mixed)
 	}
 }
 

@@ -15,10 +15,6 @@ import (
 	"github.com/paretopress/paretopress/model"
 )
 
-// aimShare is the part of the best correction on the calibration text that a matrix takes. Some of
-// that correction fits only this text.
-const aimShare = 0.7
-
 // Refine builds one level each of the modules that share an input, into the bank, with two
 // improvements on [Builder.Block]. The weights first move so as to make up for the errors of the
 // modules before them. And where outputs has Gram matrices of a module's gradients, for runs of its
@@ -71,14 +67,12 @@ func aiming(sums evaluator.Deviation, f *obs.Factor, byInput bool) func(dense mo
 	if move == nil {
 		move = sums.Shift
 	}
-	if f.Rotation > 0 {
-		packed.Rotate(move, f.Rotation)
+	byChance, explained := regress(sums.Chance, f, byInput), regress(move, f, byInput)
+	for i := range explained {
+		// Shrinking has scaled the correlations down, where a regression adds to the diagonal.
+		share := aimShare(explained[i], byChance[i]) * obs.Kept(sums.Cols, sums.Tokens)
+		kernel.Scale(move[i*sums.Cols:][:sums.Cols], float32(share))
 	}
-	if f.Solve(move, byInput); f.Rotation > 0 {
-		packed.Rotate(move, f.Rotation)
-	}
-	// Shrinking has scaled the correlations down, where a regression adds to the diagonal.
-	kernel.Scale(move, float32(aimShare*obs.Kept(sums.Cols, sums.Tokens)))
 	if sums.Drift != nil {
 		return func(dense model.Weights) model.Weights { return moved{Weights: dense, add: move} }
 	}
@@ -86,6 +80,36 @@ func aiming(sums evaluator.Deviation, f *obs.Factor, byInput bool) func(dense mo
 	mix.PackTransposed(0, move, sums.Cols, sums.Cols)
 	return func(dense model.Weights) model.Weights { return moved{Weights: dense, mix: mix} }
 }
+
+// regress replaces each row p of some sums by p·H⁻¹, and returns p·H⁻¹·pᵀ for each: the squared
+// error that this correction explains in the text that was summed.
+func regress(sums []float32, f *obs.Factor, byInput bool) (explained []float64) {
+	before, cols := slices.Clone(sums), f.Cols()
+	if f.Rotation > 0 {
+		packed.Rotate(sums, f.Rotation)
+	}
+	if f.Solve(sums, byInput); f.Rotation > 0 {
+		packed.Rotate(sums, f.Rotation)
+	}
+	for at := 0; at < len(sums); at += cols {
+		explained = append(explained, float64(kernel.Dot(before[at:at+cols], sums[at:at+cols])))
+	}
+	return explained
+}
+
+// aimShare returns the part of a correction to take, given the error that it explains and what
+// chance would explain: the part that holds on other text, as in the estimator of James and Stein.
+// It grows with the text and falls with the number of inputs, so nothing is tuned for either.
+func aimShare(explained, byChance float64) float64 {
+	if explained <= byChance {
+		return 0
+	}
+	return min(1, aimBoost*(1-byChance/explained))
+}
+
+// aimBoost allows for the shrunk Gram matrix, which has made the correction smaller already. In
+// the blocks of SmolLM2-135M and Granite 3.1 1B that were studied, the best factor is 1.2 to 1.7.
+const aimBoost = 1.4
 
 // moved is W + add, or W + W·mixᵀ.
 type moved struct {

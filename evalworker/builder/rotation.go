@@ -1,9 +1,8 @@
 package builder
 
 import (
-	"slices"
-
 	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/obs"
 	"github.com/paretopress/paretopress/internal/packed"
 )
@@ -20,24 +19,12 @@ func (b *Builder) rotation(g evaluator.Gram) int {
 // rotateGram replaces a Gram matrix of n inputs by that of the rotated inputs. It must be shrunk
 // before: afterwards its diagonal no longer tells which inputs are large.
 func rotateGram(each obs.Each, sum []float32, n, block int) {
-	rotate := func(rows []float32) {
-		for row := range slices.Chunk(rows, n) {
-			packed.Rotate(row, block)
-		}
-	}
-	each(n/block, func(i int) { // R·G, for each block of rows
-		rows := sum[i*block*n:][:block*n]
-		rotate(rows)
-		column := make([]float32, block*columnsAtOnce)
-		for first := 0; first < n; first += columnsAtOnce {
-			for k := range column {
-				column[k%columnsAtOnce*block+k/columnsAtOnce] = rows[k/columnsAtOnce*n+first+k%columnsAtOnce]
-			}
-			packed.Rotate(column, block)
-			for k := range column {
-				rows[k/columnsAtOnce*n+first+k%columnsAtOnce] = column[k%columnsAtOnce*block+k/columnsAtOnce]
-			}
-		}
+	each(n/block, func(i int) { // R·G·R, for each block of rows
+		rows, columns := sum[i*block*n:][:block*n], make([]float32, n*block)
+		packed.Rotate(rows, block)
+		kernel.Transpose(columns, block, rows, n, block, n)
+		packed.Rotate(columns, block)
+		kernel.Transpose(rows, n, columns, block, n, block)
 	})
 	for i := range n { // rounding has left the two halves a little apart
 		for j := range i {
@@ -45,6 +32,3 @@ func rotateGram(each obs.Each, sum []float32, n, block int) {
 		}
 	}
 }
-
-// columnsAtOnce is a cache line of float32.
-const columnsAtOnce = 16

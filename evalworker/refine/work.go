@@ -17,7 +17,7 @@ import (
 )
 
 // Version names the arithmetic of refining in the headers of its banks.
-const Version = "refine/1"
+const Version = "refine/2"
 
 // Improves reports whether refining builds a level again. Others do not look at their inputs'
 // correlations, and stay as they are.

@@ -51,9 +51,7 @@ func (r Rotated) Format() string {
 func (r Rotated) DecodeRows(first, n int, dst []float32) {
 	_, cols := r.Shape()
 	r.Matrix.DecodeRows(first, n, dst)
-	for row := range slices.Chunk(dst[:n*cols], cols) {
-		Rotate(row, r.Block)
-	}
+	Rotate(dst[:n*cols], r.Block)
 }
 
 // unpackRotated is [Unpack] for what follows formatRotated.
