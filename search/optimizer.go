@@ -124,6 +124,16 @@ func Methods() []string {
 // ErrUnreachable is the error, wrapped, for a target that no candidate of the space meets.
 var ErrUnreachable = errors.New("target out of reach")
 
+// TargetError says why a space has no candidate for a target.
+type TargetError struct {
+	Target string // such as size=90MB
+	Err    error
+}
+
+func (e *TargetError) Error() string { return fmt.Sprintf("search: target %s: %v", e.Target, e.Err) }
+
+func (e *TargetError) Unwrap() error { return e.Err }
+
 // New starts a search with the named method: guided, by gradients; evopress, the (1+λ) search of
 // EvoPress with level-switch mutation and multi-stage selection; nsga2, a genetic algorithm for the
 // whole front; linas, the same with a predictor; or random, a baseline that scores random candidates

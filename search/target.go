@@ -284,8 +284,7 @@ func (s *Space) goal(t Target) (goal, error) {
 		if t.Kind == TargetSize {
 			asked = TargetSize + "=" + sizeText(t.Value)
 		}
-		return goal{}, fmt.Errorf("search: target %s: %w: this space has a %s from %s to %s",
-			asked, ErrUnreachable, t.Kind, show(from), show(to))
+		return goal{}, &TargetError{asked, fmt.Errorf("%w: this space has a %s from %s to %s", ErrUnreachable, t.Kind, show(from), show(to))}
 	}
 	s.share(g.m, all, aim, g.ideal)
 	g.sets = []bound{{units: all, aim: int64(math.Floor(aim + min(slack, 1e-6))), limit: int64(math.Floor(aim + slack))}}

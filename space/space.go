@@ -147,7 +147,7 @@ func build(c model.Config, job jobs.Run, sizes Sizes) (*search.Space, search.Tar
 		target = withinGrids(s, target)
 	}
 	if err := s.CheckTarget(target); err != nil {
-		return nil, target, fmt.Errorf("--target: %w", err)
+		return nil, target, fault.Setting("target", "%w", err)
 	}
 	return s, target, nil
 }

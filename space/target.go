@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/paretopress/paretopress/export"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
@@ -24,7 +25,8 @@ func searchTarget(s *search.Space, asked search.Target, beside int64) (search.Ta
 		target.Value -= float64(beside)
 	}
 	if target.Value <= 0 {
-		return target, fmt.Errorf("--target %s: healing alone adds %d bytes beside the levels; a smaller --heal-density or --heal-rank reduces them", asked, beside)
+		return target, &fault.SettingError{Key: "target", Value: fmt.Sprint(asked),
+			Err: fmt.Errorf("healing alone adds %d bytes beside the levels; a smaller --heal-density or --heal-rank reduces them", beside)}
 	}
 	return target, nil
 }

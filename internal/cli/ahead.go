@@ -6,7 +6,6 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
@@ -26,8 +25,9 @@ type undownloaded struct {
 }
 
 // lookAhead says what a run will take before the weights of its model are downloaded, and returns
-// an error if it cannot fit. A dry run downloads none: it gets an [*undownloaded].
-func (s *session) lookAhead(flags *pflag.FlagSet, rf runFlags, l *hub.Lacking) error {
+// an error if it cannot fit. A dry run downloads none, nor does a job for other machines:
+// they get an [*undownloaded].
+func (s *session) lookAhead(r runRequest, l *hub.Lacking) error {
 	text, err := plaintext.Decode(l.Config)
 	if err != nil {
 		return err
@@ -40,23 +40,18 @@ func (s *session) lookAhead(flags *pflag.FlagSet, rf runFlags, l *hub.Lacking) e
 	if !told {
 		s.ahead = &undownloaded{l, c}
 	}
-	if rf.dry {
+	if r.dry || r.away && r.out == "" { // a run that has a folder here needs its model
 		return &undownloaded{l, c}
 	}
-	job, given, err := readGiven(flags, rf.file, jobFlags)
+	job, err := s.withDefaults(r)
 	if err != nil || told {
-		return err
-	}
-	job.SetFiles(given)
-	job.SetNew(s.fastByDefault())
-	if job.Bank, err = s.bankFolder(job.Bank); err != nil {
 		return err
 	}
 	on := fitsAhead(job, c, l.Bytes)
 	for _, remark := range on.remarks {
 		s.say("%s", remark)
 	}
-	if on.pointless != nil && !rf.force {
+	if on.pointless != nil && !r.force {
 		return on.pointless
 	}
 	if s.external() { // whose workers may be anywhere
@@ -136,7 +131,7 @@ func (s *session) leaveRoom(ctx context.Context, job jobs.Run) error {
 }
 
 // dryRunAhead prints the job and what it will take on a model that is not downloaded yet.
-func (s *session) dryRunAhead(p plan, force bool) error {
+func (s *session) dryRunAhead(p plan, force bool, beside besideJob) error {
 	u := s.ahead
 	o := s.outlook(p.job, u.config)
 	on, unfit := fitsAhead(p.job, u.config, u.Bytes), ""
@@ -160,13 +155,13 @@ func (s *session) dryRunAhead(p plan, force bool) error {
 			besideJob
 		}{p.id, p.folder, p.job, runCost{
 			Units: len(u.config.Matrices()), BankBytes: f.Disk, SearchTokens: p.job.Budget, SearchMACs: searchMACs(p.job, u.config), Forecast: f, Seconds: secondsOf(f),
-		}, u.Bytes, o.Memory, on.remarks, unfit, s.beside})
+		}, u.Bytes, o.Memory, on.remarks, unfit, beside})
 	}
 	b, err := yaml.Marshal(p.job)
 	if err != nil {
 		return err
 	}
-	s.printf("# run %s in %s\n%s", p.id, p.folder, string(b)+s.beside.lines())
+	s.printf("# run %s in %s\n%s", p.id, p.folder, string(b)+beside.lines())
 	s.printRemarks(on)
 	s.printf("# ahead   %s to download; then %s\n", megabytes(u.Bytes), outlookText(o))
 	if note := textNote(o.Text); note != "" {

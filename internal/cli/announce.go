@@ -12,7 +12,7 @@ import (
 // announce says what is to be known of a job on its model before any work, and what a run of a
 // user's model will take, only to the first answer if it is quick. It fails if there is nothing to
 // compress, unless it is forced to, or if a disk lacks room.
-func (s *session) announce(ctx context.Context, p plan, quick, force bool) error {
+func (s *session) announce(ctx context.Context, p plan, force bool) error {
 	ck, err := s.openAny(ctx, p.job.Model)
 	if err != nil {
 		return err
@@ -57,7 +57,7 @@ func (s *session) announce(ctx context.Context, p plan, quick, force bool) error
 	if err := checkDisks(p.job.Bank, f.Disk, p.folder, on.files); err != nil {
 		return err
 	}
-	s.say("expect  %s", forecastText(f, quick))
+	s.say("expect  %s", forecastText(f, p.quick))
 	if note := textNote(f.Text); note != "" {
 		s.say("note    %s", note)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
@@ -50,7 +51,7 @@ not built again, and a run of the same model, text and space finds them all.`,
 				case len(args) == 0:
 					return s.listBanks()
 				case len(args) > 1:
-					return usagef("paretopress bank ls takes one bank")
+					return fault.Usage("paretopress bank ls takes one bank")
 				}
 				return s.bankList(args[0])
 			}},
@@ -72,7 +73,7 @@ type bankJob struct {
 
 // newBankJob makes the job that flags describe.
 func (s *session) newBankJob(ctx context.Context, flags *pflag.FlagSet) (*bankJob, error) {
-	job, err := s.buildJob(ctx, flags, runFlags{})
+	job, err := s.jobOfFlags(ctx, flags)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
 
@@ -119,7 +120,7 @@ need stay. Finished runs, also those of --quick, keep their files and figures. T
 theirs, or to go on with them, its levels are built again, which takes as long as it did.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if unused == (len(args) > 0) {
-				return usagef("%s takes the names of banks, or --unused", cmd.CommandPath())
+				return fault.Usage("%s takes the names of banks, or --unused", cmd.CommandPath())
 			}
 			return nil
 		},
@@ -142,11 +143,11 @@ func (s *session) removeBanks(names []string) error {
 		})
 		switch {
 		case name == "" || len(found) == 0:
-			return usagef("there is no bank %q (paretopress bank ls shows them)", name)
+			return fault.Usage("there is no bank %q (paretopress bank ls shows them)", name)
 		case len(found) > 1:
-			return usagef("%d banks have names that begin with %q", len(found), name)
+			return fault.Usage("%d banks have names that begin with %q", len(found), name)
 		case len(found[0].Unfinished) > 0:
-			return usagef("bank %s is needed by %s, which has not finished: to give it up, paretopress jobs rm %s", name, found[0].Unfinished[0], found[0].Unfinished[0])
+			return fault.Usage("bank %s is needed by %s, which has not finished: to give it up, paretopress jobs rm %s", name, found[0].Unfinished[0], found[0].Unfinished[0])
 		}
 		remove = append(remove, found[0])
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/speed"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/model"
@@ -56,7 +57,7 @@ file for run --device.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case cmd.Flags().Changed("threads") && (threads < 1 || !types):
-				return usagef("--threads: %d, want at least 1, and --types", threads)
+				return fault.BadSetting("threads", "%d, want at least 1, and --types", threads)
 			case types && cmd.Flags().Changed("model"):
 				return s.benchTypes(cmd.Context(), o.model, threads)
 			case types:
@@ -119,15 +120,15 @@ func (s *session) bench(ctx context.Context, o benchOptions) error {
 		value, min int
 	}{{"--seq-len", o.seqLen, 2}, {"--windows", o.windows, 1}, {"--offspring", o.offspring, 1}} {
 		if n.value < n.min {
-			return usagef("%s: %d, want at least %d", n.flag, n.value, n.min)
+			return fault.Usage("%s: %d, want at least %d", n.flag, n.value, n.min)
 		}
 	}
 	if !(o.seconds > 0 && o.seconds <= 3600) {
-		return usagef("--seconds: %v, want more than 0 and at most 3600", o.seconds)
+		return fault.BadSetting("seconds", "%v, want more than 0 and at most 3600", o.seconds)
 	}
 	if o.text != "" {
 		if _, err := os.Stat(o.text); err != nil {
-			return usagef("--text: %w", err)
+			return fault.BadSetting("text", "%w", err)
 		}
 	}
 	name, path, err := s.fetchModel(ctx, o.model)

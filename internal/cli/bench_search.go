@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/report"
 	"github.com/paretopress/paretopress/search"
@@ -64,20 +65,20 @@ func (s *session) benchSearch(ctx context.Context, flags *pflag.FlagSet, o searc
 	known := slices.DeleteFunc(search.Methods(), func(m string) bool { return m == jobs.MethodNSGA2 }) // which takes no target
 	for _, m := range o.methods {
 		if !slices.Contains(known, m) {
-			return usagef("--methods: %q is not %s", m, strings.Join(known, " or "))
+			return fault.BadSetting("methods", "%q is not %s", m, strings.Join(known, " or "))
 		}
 	}
 	if o.seeds < 1 || o.heldOut < 1 {
-		return usagef("--seeds, --held-out-windows: %d and %d, want at least 1", o.seeds, o.heldOut)
+		return fault.Usage("--seeds, --held-out-windows: %d and %d, want at least 1", o.seeds, o.heldOut)
 	}
-	job, err := s.buildJob(ctx, flags, runFlags{})
+	job, err := s.jobOfFlags(ctx, flags)
 	if err != nil {
 		return err
 	}
 	if job.Target == "" {
 		job.Target = "bpw=2.5"
 		if err := job.Validate(); err != nil {
-			return usageError{err}
+			return fault.AsUsage(err)
 		}
 	}
 	dir, err := os.MkdirTemp("", "paretopress-bench-")
@@ -178,7 +179,7 @@ func writeSearchPlot(name string, job jobs.Run, curves []searchCurve) error {
 	}
 	var b bytes.Buffer
 	if err := report.WriteCurves(&b, name, job.ModelName()+", "+job.Target, "tokens of candidates", "KL, nats per token", lines); err != nil {
-		return usagef("--plot: %w", err)
+		return fault.BadSetting("plot", "%w", err)
 	}
 	return writeReport("--plot", name, b.Bytes())
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -152,7 +153,7 @@ func (s *session) wentOn(ctx context.Context, folder string) bool {
 	id, err := jobs.ReadID(folder)
 	_, unkept := os.Stat(filepath.Join(folder, jobdir.Journal))
 	there := *s
-	if done, _ := finished(folder); done || err != nil || unkept != nil || there.useJobServer(folder) != nil {
+	if at, _ := reachedBy(folder); at >= reachedStop || err != nil || unkept != nil || there.useJobServer(folder) != nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, glanceTime)
@@ -207,11 +208,11 @@ func (s *session) writtenFile(cmd *cobra.Command, args []string) (front.File, bo
 // exportBrought copies the file that [session.bringRun] has brought, with its card and its adapter.
 func (s *session) exportBrought(in evalworker.ExportInput) error {
 	if in.Out == "" {
-		return usagef("--out: no path given")
+		return fault.BadSetting("out", "no path given")
 	}
 	out := fileIn(in.Out, filepath.Base(s.brought.file))
 	if _, err := os.Lstat(out); err == nil && !in.Force {
-		return usagef("--out: %s exists; --force replaces it", out)
+		return fault.BadSetting("out", "%s exists; --force replaces it", out)
 	}
 	res := struct {
 		evalworker.ExportResult

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
 
@@ -123,7 +124,7 @@ func limitMemory(flags *pflag.FlagSet, getenv func(string) string) error {
 	}
 	most, cache := *f.Value.(*maxMemory), flags.Lookup("cache-memory").Value.(*cacheMemory)
 	if cache.bytes > int64(most) {
-		return usagef("--cache-memory: %s are more than the %s of --max-memory", megabytes(cache.bytes), megabytes(int64(most)))
+		return fault.BadSetting("cache-memory", "%s are more than the %s of --max-memory", megabytes(cache.bytes), megabytes(int64(most)))
 	}
 	if getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(int64(most))

@@ -56,16 +56,16 @@ chance explains.`,
   paretopress check a.gguf b.gguf --teacher model.gguf --prompts mine.txt --verbose`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usagef("%s takes a run, or files with --teacher; see %s --help", cmd.CommandPath(), cmd.CommandPath())
+				return fault.Usage("%s takes a run, or files with --teacher; see %s --help", cmd.CommandPath(), cmd.CommandPath())
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("max-tokens") && cf.maxTokens < 1 {
-				return usagef("--max-tokens: %d, want at least 1 token", cf.maxTokens)
+				return fault.BadSetting("max-tokens", "%d, want at least 1 token", cf.maxTokens)
 			}
 			if !(cf.maxKL > 0) {
-				return usagef("--max-kl: %v, want a number above 0, such as 0.1", cf.maxKL)
+				return fault.BadSetting("max-kl", "%v, want a number above 0, such as 0.1", cf.maxKL)
 			}
 			return s.check(cmd.Context(), args, cf)
 		},
@@ -136,7 +136,7 @@ func (cf checkFlags) options() (o check.Options, err error) {
 	}
 	if o.MaxTokens, o.MaxKL = cf.maxTokens, cf.maxKL; cf.context != "0" {
 		if o.Context, err = jobs.ParseContext(cf.context); err != nil {
-			return o, usagef("--context: %w", err)
+			return o, fault.BadSetting("context", "%w", err)
 		}
 	}
 	if o.Text = cf.text; cf.teacher != jobs.Builtin {
@@ -146,7 +146,7 @@ func (cf checkFlags) options() (o check.Options, err error) {
 		o.Task, _, err = questions.Read(cf.task)
 	}
 	if err != nil {
-		return o, usageError{err}
+		return o, fault.AsUsage(err)
 	}
 	return o, nil
 }
@@ -172,7 +172,7 @@ func (s *session) checkFiles(ctx context.Context, paths []string, cf checkFlags)
 		case errors.Is(err, fault.ErrMalformed):
 			r.Files[i].Result, r.Passed = check.Broken(oneLine(err)), false
 		case !exists(path) && !hub.IsRef(hub.Find(path)):
-			return r, usageError{err}
+			return r, fault.AsUsage(err)
 		default:
 			return r, err
 		}
@@ -190,13 +190,13 @@ func (s *session) checkFiles(ctx context.Context, paths []string, cf checkFlags)
 	}
 	original, err := check.Prepare(ck, o)
 	if errors.Is(err, fault.ErrJob) {
-		return r, usageError{err}
+		return r, fault.AsUsage(err)
 	} else if err != nil {
 		return r, fmt.Errorf("%s: %w", cf.teacher, err)
 	}
 	for i, file := range files {
 		if err := original.Fits(file); err != nil {
-			return r, usagef("%s and %s: %w", cf.teacher, paths[places[i]], err)
+			return r, fault.Usage("%s and %s: %w", cf.teacher, paths[places[i]], err)
 		}
 	}
 	// An original in Q8_0 serves for files that are smaller than it.
@@ -246,9 +246,9 @@ func (s *session) runtimeFor(ctx context.Context, name string, original *model.C
 	folders := slices.ContainsFunc(files, func(ck *model.Checkpoint) bool { return ck.GGUFPath() == "" })
 	switch {
 	case name == evaluator.Engine && listed:
-		return nil, usagef("--evaluator: the engine does not know architecture %q", original.Config().Arch)
+		return nil, fault.BadSetting("evaluator", "the engine does not know architecture %q", original.Config().Arch)
 	case name == llama.Name && folders:
-		return nil, usagef("--evaluator: llama.cpp runs GGUF files, not folders")
+		return nil, fault.BadSetting("evaluator", "llama.cpp runs GGUF files, not folders")
 	case name == evaluator.Engine, name == "" && folders && !listed:
 		return evaluator.EngineRuntime(s.options()), nil
 	}

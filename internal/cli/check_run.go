@@ -7,6 +7,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/results"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/report"
 )
@@ -32,7 +33,7 @@ func (s *session) checkedRun(args []string, teacher bool) (run *checkedRun, file
 			return nil, nil, err
 		}
 	} else if at := slices.IndexFunc(args[1:], func(arg string) bool { return !isModelFile(arg) }); at >= 0 {
-		return nil, nil, usagef("%s is no GGUF file: check takes one run and other files beside it, and prompts after --prompts", args[1+at])
+		return nil, nil, fault.Usage("%s is no GGUF file: check takes one run and other files beside it, and prompts after --prompts", args[1+at])
 	}
 	job, err := jobs.ReadRun(folder)
 	switch {
@@ -41,7 +42,7 @@ func (s *session) checkedRun(args []string, teacher bool) (run *checkedRun, file
 	case notRun != nil && !exists(args[0]) && filepath.Ext(args[0]) != ".gguf":
 		return nil, nil, notRun
 	case notRun != nil && err != nil:
-		return nil, nil, usagef("--teacher: name the original of %s, such as hf:owner/name or a GGUF file in 16 bits", args[0])
+		return nil, nil, fault.BadSetting("teacher", "name the original of %s, such as hf:owner/name or a GGUF file in 16 bits", args[0])
 	case notRun != nil:
 		return &checkedRun{folder, job}, files, nil
 	}
@@ -53,7 +54,7 @@ func (s *session) checkedRun(args []string, teacher bool) (run *checkedRun, file
 		files = append(files, filepath.Join(folder, file.Path))
 	}
 	if files = append(files, args[1:]...); len(files) == 0 {
-		return nil, nil, usagef("run %s writes no file: export a point, and check that with --teacher", args[0])
+		return nil, nil, fault.Usage("run %s writes no file: export a point, and check that with --teacher", args[0])
 	}
 	return &checkedRun{folder, job}, files, nil
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/evalworker/remote"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/kernel"
 	library "github.com/paretopress/paretopress/internal/llama"
@@ -62,7 +63,6 @@ type session struct {
 	log     *slog.Logger // takes the messages of a command that stays; nil for others
 	daemon  *daemon      // the same command's state
 	brought broughtRun   // from the store, for the command to read
-	beside  besideJob    // of a dry run
 	team    teamFlags
 
 	models map[string]*model.Checkpoint // open ones, by path
@@ -71,14 +71,6 @@ type session struct {
 	// card finds the graphics card that llama.cpp would use, if there is one.
 	card func(context.Context) (library.Device, bool)
 }
-
-// usageError marks an error in the command line: exit code 2.
-type usageError struct{ error }
-
-func (e usageError) Unwrap() error { return e.error }
-
-// usagef returns a usageError.
-func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
 // errInterrupted ends a command that the user stopped. Nothing more is printed for it.
 var errInterrupted = errors.New("interrupted")
@@ -150,7 +142,7 @@ the original. Long searches survive Ctrl-C, crashes and power cuts.`,
 				return err
 			}
 			if err := kernel.Init(); err != nil {
-				return usageError{err}
+				return fault.AsUsage(err)
 			}
 			if s.address == noServer {
 				s.address, s.here = "", true
@@ -270,9 +262,9 @@ func checkCommand(root *cobra.Command, args []string) error {
 func unknownCommand(cmd *cobra.Command, word string) error {
 	cmd.SuggestionsMinimumDistance = 2
 	if like := cmd.SuggestionsFor(word); len(like) > 0 {
-		return usagef("there is no command %s %s; did you mean %s?", cmd.CommandPath(), word, strings.Join(like, " or "))
+		return fault.Usage("there is no command %s %s; did you mean %s?", cmd.CommandPath(), word, strings.Join(like, " or "))
 	}
-	return usagef("there is no command %s %s; see %s --help", cmd.CommandPath(), word, cmd.CommandPath())
+	return fault.Usage("there is no command %s %s; see %s --help", cmd.CommandPath(), word, cmd.CommandPath())
 }
 
 // exactArgs returns a cobra argument check for n arguments. It fails with a usage error that says
@@ -284,9 +276,9 @@ func exactArgs(n int, what string) cobra.PositionalArgs {
 				return unknownCommand(cmd, args[0])
 			}
 			if n == 0 {
-				return usagef("%s takes no arguments, got %q", cmd.CommandPath(), args[0])
+				return fault.Usage("%s takes no arguments, got %q", cmd.CommandPath(), args[0])
 			}
-			return usagef("%s takes %s; see %s --help", cmd.CommandPath(), what, cmd.CommandPath())
+			return fault.Usage("%s takes %s; see %s --help", cmd.CommandPath(), what, cmd.CommandPath())
 		}
 		return nil
 	}

@@ -9,13 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/paretopress/paretopress/internal/codec"
+	"github.com/paretopress/paretopress/internal/fault"
 )
 
 // keys returns the keys that encrypt what Temporal stores of jobs.
 func (s *session) keys() (*codec.Keys, error) {
 	keys, err := codec.FromEnvironment(s.Getenv)
 	if err != nil {
-		return nil, usageError{err}
+		return nil, fault.AsUsage(err)
 	}
 	return keys, nil
 }
@@ -75,18 +76,18 @@ func (s *session) runCodec(ctx context.Context, address string, pages []string) 
 		return err
 	}
 	if !keys.Encrypt() {
-		return usagef("codec decrypts with %s or %s, and neither is set", codec.Variable, codec.FileVariable)
+		return fault.Usage("codec decrypts with %s or %s, and neither is set", codec.Variable, codec.FileVariable)
 	}
 	var origins []string
 	for _, page := range pages {
 		u, err := url.Parse(page)
 		if err != nil || u.Scheme == "" || u.Host == "" {
-			return usagef("--ui: %q is not the URL of a page, such as https://temporal.example.com", page)
+			return fault.BadSetting("ui", "%q is not the URL of a page, such as https://temporal.example.com", page)
 		}
 		origins = append(origins, u.Scheme+"://"+u.Host)
 	}
 	if len(origins) == 0 {
-		return usagef("codec needs --ui, the URL of the Temporal UI")
+		return fault.Usage("codec needs --ui, the URL of the Temporal UI")
 	}
 	server, err := listen("--listen", address, keys.Handler(origins...))
 	if err != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/paretopress/paretopress/internal/devserver"
 	"github.com/paretopress/paretopress/internal/devserver/lease"
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/joblog"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/workflows"
@@ -163,7 +164,7 @@ func (s *session) find(ctx context.Context) (*backend, error) {
 	if keys, err := s.keys(); err != nil {
 		return nil, err
 	} else if err := keys.Fits(info.Keys); err != nil {
-		return nil, usagef("process %d serves data folder %s, and %w", info.PID, s.data, err)
+		return nil, fault.Usage("process %d serves data folder %s, and %w", info.PID, s.data, err)
 	}
 	// TLS settings and API keys in the environment are not meant for our own server.
 	b, err := s.dial(ctx, client.Options{HostPort: info.Address, Namespace: s.namespaceOr(devserver.DefaultNamespace)}, info.UI)
@@ -200,7 +201,7 @@ func (s *session) dial(ctx context.Context, o client.Options, ui string) (*backe
 		o, err = envconfig.LoadClientOptions(envconfig.LoadClientOptionsRequest{
 			ConfigFilePath: s.temporalFile(), ConfigFileProfile: s.profile, EnvLookup: environment(s.Getenv)})
 		if err != nil {
-			return nil, usagef("Temporal configuration: %w", err)
+			return nil, fault.Usage("Temporal configuration: %w", err)
 		}
 		if s.address != "" {
 			o.HostPort = s.address

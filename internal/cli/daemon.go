@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/internal/store"
 	"github.com/paretopress/paretopress/workflows"
@@ -67,7 +68,7 @@ func (s *session) setFromEnvironment(cmd *cobra.Command) (err error) {
 			return
 		}
 		if e := cmd.Flags().Set(f.Name, value); e != nil {
-			err = usagef("%s: %w", name, e)
+			err = fault.Usage("%s: %w", name, e)
 		}
 	})
 	return err
@@ -77,12 +78,12 @@ func (s *session) setFromEnvironment(cmd *cobra.Command) (err error) {
 func (s *session) stay(ctx context.Context, d *daemon, run func() error) error {
 	var level slog.Level
 	if level.UnmarshalText([]byte(d.level)) != nil {
-		return usagef("--log-level: %q is not debug, info, warn or error", d.level)
+		return fault.BadSetting("log-level", "%q is not debug, info, warn or error", d.level)
 	}
 	o := &slog.HandlerOptions{Level: level}
 	handler, ok := map[string]slog.Handler{"text": slog.NewTextHandler(s.Stderr, o), "json": slog.NewJSONHandler(s.Stderr, o)}[d.format]
 	if !ok {
-		return usagef("--log: %q is neither text nor json", d.format)
+		return fault.BadSetting("log", "%q is neither text nor json", d.format)
 	}
 	s.log, s.daemon, d.said = slog.New(handler).With("machine", machine.Name()), d, map[string]bool{}
 	pages, err := s.serveMetrics(d)
@@ -90,7 +91,7 @@ func (s *session) stay(ctx context.Context, d *daemon, run func() error) error {
 		defer pages.close()
 		err = run()
 	}
-	if errors.As(err, new(usageError)) && d.format == "text" { // for whoever has typed the command
+	if errors.Is(err, fault.ErrUsage) && d.format == "text" { // for whoever has typed the command
 		s.log = nil
 	}
 	if ctx.Err() != nil && errors.Is(context.Cause(ctx), ErrTerminated) && (errors.Is(err, errInterrupted) || isCanceled(err)) {

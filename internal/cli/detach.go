@@ -11,15 +11,10 @@ import (
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/serviceerror"
 
-	"github.com/paretopress/paretopress/internal/codec"
-
-	"github.com/spf13/pflag"
-
 	"github.com/paretopress/paretopress/evalworker"
-	"github.com/paretopress/paretopress/evalworker/inputs"
-	"github.com/paretopress/paretopress/internal/hub"
+	"github.com/paretopress/paretopress/internal/codec"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -38,25 +33,24 @@ func (s *session) stayingServer(ctx context.Context) (*backend, error) {
 	} else if !errors.Is(err, errNoServer) {
 		return nil, err
 	}
-	return nil, usagef("--detach needs a server that stays: start one with paretopress server%s, or name one with --address", s.dataFlag())
+	return nil, fault.Usage("--detach needs a server that stays: start one with paretopress server%s, or name one with --address", s.dataFlag())
 }
 
 // detachEarly hands a new job with a store over, and reports whether the job is one. A model of the
 // hub is not downloaded here.
-func (s *session) detachEarly(ctx context.Context, flags *pflag.FlagSet, rf runFlags) (bool, error) {
-	if err := s.team.check(); err != nil || s.remote == nil || rf.out != "" && s.hasBegun(rf.out) {
+func (s *session) detachEarly(ctx context.Context, r runRequest) (bool, error) {
+	if err := s.team.check(); err != nil || s.remote == nil || r.out != "" && s.hasBegun(r.out) {
 		return false, err
 	}
-	if rf.out != "" {
-		return false, usagef("--out: with --detach and --store the folder of a new run lies in the store; paretopress export brings its file")
+	if r.out != "" {
+		return false, fault.BadSetting("out", "with --detach and --store the folder of a new run lies in the store; paretopress export brings its file")
 	}
 	b, err := s.stayingServer(ctx)
 	if err != nil {
 		return false, err
 	}
 	defer b.close(s)
-	rf.files = rf.file == ""
-	job, err := s.jobForWorkers(ctx, flags, rf)
+	job, err := s.jobForWorkers(ctx, r)
 	if err != nil {
 		return false, err
 	}
@@ -72,14 +66,14 @@ func (s *session) detachEarly(ctx context.Context, flags *pflag.FlagSet, rf runF
 		return false, err
 	}
 	if folder, running, err := b.running(ctx, id); err != nil || running && !payload.Hosted(folder) {
-		return false, cmp.Or(err, usagef("%s is at work in %s; that machine hands it over with: paretopress run --resume --detach --out %[2]s", id, jobs.ShellWord(folder)))
+		return false, cmp.Or(err, fault.Usage("%s is at work in %s; that machine hands it over with: paretopress run --resume --detach --out %[2]s", id, jobs.ShellWord(folder)))
 	}
 	journal, err := w.Link().Submit(ctx, id, "", job, s.tuning())
 	if err != nil {
 		return false, err
 	}
 	in := s.hostedInput(ctx, b, journal, id, job)
-	in.Quick = rf.quick
+	in.Quick = r.isQuick()
 	if err := s.startHosted(ctx, b, in); err != nil {
 		return false, err
 	}
@@ -109,38 +103,26 @@ func (s *session) startHosted(ctx context.Context, b *backend, in payload.RunInp
 
 // jobForWorkers builds and checks a job that other machines will carry out, as far as that needs no
 // download.
-func (s *session) jobForWorkers(ctx context.Context, flags *pflag.FlagSet, rf runFlags) (jobs.Run, error) {
-	rf.resume = false
-	job, err := s.buildJob(ctx, flags, rf)
+func (s *session) jobForWorkers(ctx context.Context, r runRequest) (jobs.Run, error) {
+	r.resume = false
+	job, err := s.buildJob(ctx, r)
 	if err != nil {
-		return job, err
+		return job, r.asTyped(err)
 	}
 	if job.SpeedCommand != "" {
 		return job, errNoCommands
 	}
-	ck, err := s.openAny(ctx, job.Model)
-	if errors.As(err, new(*undownloaded)) {
+	if _, err = s.spaceOf(ctx, job); errors.As(err, new(*undownloaded)) {
 		return job, nil
 	}
-	if err == nil {
-		_, err = inputs.CheckOn(ck, job)
-	}
-	if errors.Is(err, search.ErrUnreachable) {
-		err = usageError{err}
-	}
-	return job, err
+	return job, r.asTyped(err)
 }
 
 // errNoCommands keeps whoever can start a workflow from running programs on the workers.
-var errNoCommands = usagef("--speed-command: a job that is handed over runs no commands on the workers")
-
-// leaveOnHub is a [session.before] that downloads no weights.
-func (s *session) leaveOnHub(l *hub.Lacking) error {
-	return s.lookAhead(nil, runFlags{dry: true}, l)
-}
+var errNoCommands = fault.BadSetting("speed-command", "a job that is handed over runs no commands on the workers")
 
 // detachFolder hands over a run that has a folder here.
-func (s *session) detachFolder(ctx context.Context, p plan, quick bool) error {
+func (s *session) detachFolder(ctx context.Context, p plan) error {
 	if p.job.SpeedCommand != "" {
 		return errNoCommands
 	}
@@ -165,7 +147,7 @@ func (s *session) detachFolder(ctx context.Context, p plan, quick bool) error {
 		return err
 	}
 	in := s.hostedInput(ctx, b, journal, p.id, p.job)
-	in.Quick = quick
+	in.Quick = p.quick
 	if _, err := workflows.StartAnew(ctx, b.client, in); err != nil {
 		return err
 	}

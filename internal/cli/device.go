@@ -16,6 +16,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/internal/device"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	library "github.com/paretopress/paretopress/internal/llama"
 )
@@ -27,7 +28,7 @@ const deviceHere = "here"
 // it names or, if it wants speed and names none, of this machine. A run in --out keeps the times
 // that it was begun with here, so the same command finds it after a new measurement. The job's
 // model must have been fetched.
-func (s *session) settleDevice(ctx context.Context, job *jobs.Run, rf runFlags) error {
+func (s *session) settleDevice(ctx context.Context, job *jobs.Run, at where) error {
 	if !job.OnDevice() || device.IsLine(job.Device) {
 		return nil
 	}
@@ -35,12 +36,12 @@ func (s *session) settleDevice(ctx context.Context, job *jobs.Run, rf runFlags) 
 	var err error
 	if job.Device != "" && job.Device != deviceHere {
 		if t, err = namedDevice(job.Device); err != nil {
-			return usagef("--device: %w", err)
+			return fault.BadSetting("device", "%w", err)
 		}
-	} else if line := s.timesIn(ctx, rf.out); line != "" {
+	} else if line := s.timesIn(ctx, at.out); line != "" {
 		job.Device = line
 		return nil
-	} else if t, err = s.thisDevice(ctx, job.Model, rf.resume); err != nil {
+	} else if t, err = s.thisDevice(ctx, job.Model, at.resume); err != nil {
 		return orInterrupted(ctx, fmt.Errorf("speed is measured by llama.cpp, or comes from another machine by --device FILE: %w", err))
 	}
 	s.say("device  %s, by %s", cmp.Or(t.String(), "without a name"), cmp.Or(t.Runtime, "the table in "+job.Device))

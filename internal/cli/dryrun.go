@@ -22,8 +22,15 @@ import (
 const measuredParameters = 500e6
 
 // dryRun prints the job and its cost.
-func (s *session) dryRun(ctx context.Context, p plan, quick, force bool) error {
-	ck, err := s.openAny(ctx, p.job.Model)
+func (s *session) dryRun(ctx context.Context, p plan, force bool, beside besideJob) error {
+	var ck *model.Checkpoint
+	var err error
+	if s.ahead == nil {
+		ck, err = s.openAny(ctx, p.job.Model)
+	}
+	if s.ahead != nil { // also of a run that has begun, whose model has left the cache
+		return s.dryRunAhead(p, force, beside)
+	}
 	if err != nil {
 		return err
 	}
@@ -72,13 +79,13 @@ func (s *session) dryRun(ctx context.Context, p plan, quick, force bool) error {
 			Notes  []string `json:"notes,omitempty"`
 			Unfit  string   `json:"unfit,omitempty"` // why the run would stop before any work
 			besideJob
-		}{p.id, p.folder, p.job, cost, on.remarks, unfit, s.beside})
+		}{p.id, p.folder, p.job, cost, on.remarks, unfit, beside})
 	}
 	b, err := yaml.Marshal(p.job)
 	if err != nil {
 		return err
 	}
-	s.printf("# run %s in %s\n%s", p.id, p.folder, string(b)+s.beside.lines())
+	s.printf("# run %s in %s\n%s", p.id, p.folder, string(b)+beside.lines())
 	s.printRemarks(on)
 	if unfit != "" {
 		s.printf("# stops   %s\n", unfit)
@@ -89,7 +96,7 @@ func (s *session) dryRun(ctx context.Context, p plan, quick, force bool) error {
 	if p.job.Budget < jobs.NoBudget { // otherwise --time ends it
 		s.printf("# search  %s tokens of candidates, about %.3g multiply-adds\n", count(cost.SearchTokens), cost.SearchMACs)
 	}
-	s.printf("# expect  %s, on this machine\n", forecastText(cost.Forecast, quick || !evaluator.InEngine(ck.Config()))) // which has no steps
+	s.printf("# expect  %s, on this machine\n", forecastText(cost.Forecast, p.quick || !evaluator.InEngine(ck.Config()))) // which has no steps
 	if note := textNote(cost.Forecast.Text); note != "" {
 		s.printf("# note    %s\n", note)
 	}

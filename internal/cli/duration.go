@@ -1,9 +1,6 @@
 package cli
 
 import (
-	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -30,29 +27,9 @@ func (d *duration) Type() string { return "duration" }
 
 // Set implements pflag.Value.
 func (d *duration) Set(text string) error {
-	var whole time.Duration
-	rest := text
-	if days, more, ok := strings.Cut(text, "d"); ok {
-		n, err := strconv.ParseFloat(days, 64)
-		if err != nil || !(n >= 0 && n < 1e5) {
-			return notTime(text)
-		}
-		whole, rest = time.Duration(n*float64(24*time.Hour)), more
+	t, err := parseTime(text)
+	if err == nil {
+		*d = duration(t)
 	}
-	if rest != "" || rest == text {
-		part, err := time.ParseDuration(rest)
-		if err != nil && strings.Contains(err.Error(), "missing unit") && rest == text {
-			return err // which flagError explains
-		}
-		if err != nil {
-			return notTime(text)
-		}
-		whole += part
-	}
-	*d = duration(whole)
-	return nil
-}
-
-func notTime(text string) error {
-	return fmt.Errorf("%q is not a time, want one like 90m, 2h or 1d", text)
+	return err
 }

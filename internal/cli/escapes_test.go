@@ -31,11 +31,11 @@ func TestWindowsPaths(t *testing.T) {
 		if err := os.WriteFile(file, []byte("seed: 1\n"+c.line+"\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		all, err := readSettings(file)
+		all, err := readJobFile(file)
 		switch {
 		case c.want == "" && (err == nil || !strings.Contains(err.Error(), "job.yaml:2: backslashes between double quotes are escapes in YAML; use single quotes or /")):
 			t.Errorf("%s: %v, %v", c.line, all, err)
-		case c.want != "" && (err != nil || all[1].value != c.want):
+		case c.want != "" && (err != nil || all.settings[1].value != c.want):
 			t.Errorf("%s: %v, %v, want %s", c.line, all, err, c.want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/score"
 	questions "github.com/paretopress/paretopress/evalworker/task"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/objective"
@@ -107,11 +108,11 @@ type textReport struct {
 func (s *session) eval(ctx context.Context, in score.Input, shorten bool) error {
 	switch {
 	case in.Text == "" && in.Task == "" && in.Model != jobs.Builtin && in.Teacher != jobs.Builtin && !in.HasText():
-		return usagef("--text, --task: neither is given")
+		return fault.Usage("--text, --task: neither is given")
 	case in.Part != jobs.PartAll && in.Part != jobs.PartHeldOut:
-		return usagef("--part: %q is neither %s nor %s", in.Part, jobs.PartAll, jobs.PartHeldOut)
+		return fault.BadSetting("part", "%q is neither %s nor %s", in.Part, jobs.PartAll, jobs.PartHeldOut)
 	case in.MaxWindows < 0:
-		return usagef("--max-seqs: %d is negative", in.MaxWindows)
+		return fault.BadSetting("max-seqs", "%d is negative", in.MaxWindows)
 	}
 	if err := checkEvaluator(in.Evaluator); err != nil {
 		return err

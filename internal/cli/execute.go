@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/devserver"
 	"github.com/paretopress/paretopress/internal/devserver/lease"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -23,9 +25,25 @@ type jobSteps struct {
 	print func(*backend, time.Duration) error // prints the result
 }
 
+// order says which job execute carries out, and how.
+type order struct {
+	kind    jobKind
+	at      jobLocation
+	workers int // evaluations at once, if this process runs the server
+	ports   ports
+	resume  bool
+	quick   bool   // it stops at its first file
+	detach  bool   // it is handed to a server that stays, and not followed
+	again   string // how to go on after a failure, if not by --resume
+}
+
+// ports are those of an embedded server and its UI; 0 is any free one.
+type ports struct{ server, ui int }
+
 // execute writes a job into its folder, starts its workflow or attaches to it, follows it to the
 // end and prints the result.
-func (s *session) execute(ctx context.Context, rf runFlags, k jobKind, p jobLocation, workers int, do jobSteps) error {
+func (s *session) execute(ctx context.Context, o order, do jobSteps) error {
+	k, p, workers := o.kind, o.at, o.workers
 	if err := s.team.check(); err != nil {
 		return err
 	}
@@ -35,7 +53,7 @@ func (s *session) execute(ctx context.Context, rf runFlags, k jobKind, p jobLoca
 		}
 	}
 	defer s.join(p.id)()
-	b, err := s.backendFor(ctx, rf, workers)
+	b, err := s.backendFor(ctx, o)
 	s.first = ""
 	if err != nil {
 		return err
@@ -46,11 +64,11 @@ func (s *session) execute(ctx context.Context, rf runFlags, k jobKind, p jobLoca
 		return err
 	}
 	if running && payload.Hosted(folder) && !p.exists {
-		return usagef("this job was handed to the workers and is at work; follow it with: paretopress jobs watch %s%s", p.id, s.serverFlags())
+		return fault.Usage("this job was handed to the workers and is at work; follow it with: paretopress jobs watch %s%s", p.id, s.serverFlags())
 	}
 	if (running || folder != "" && interrupted(folder)) && folder != p.folder {
 		if _, err := os.Stat(folder); !errors.Is(err, fs.ErrNotExist) {
-			return usagef("this job was started in %s; continue it with: paretopress %s --resume --out %s", folder, k.command, jobs.ShellWord(folder))
+			return fault.Usage("this job was started in %s; continue it with: paretopress %s --resume --out %s", folder, k.command, jobs.ShellWord(folder))
 		}
 		if err := workflows.Halt(ctx, b.client, p.id, "its folder is gone"); err != nil {
 			return err
@@ -58,11 +76,11 @@ func (s *session) execute(ctx context.Context, rf runFlags, k jobKind, p jobLoca
 		running = false
 	}
 	// The same command tries a job again that has failed for good: its cause may have been mended.
-	if p.exists && !rf.resume && !running && !failedForGood(p.folder) {
+	if p.exists && !o.resume && !running && !failedForGood(p.folder) {
 		if why := whyFailed(p.folder); why != "" {
-			return usagef("%s holds a %s of this job that has failed: %s; add --resume to try it again", p.folder, k.name, why)
+			return fault.Usage("%s holds a %s of this job that has failed: %s; add --resume to try it again", p.folder, k.name, why)
 		}
-		return usagef("%s holds an unfinished %s of this job; add --resume to continue it", p.folder, k.name)
+		return fault.Usage("%s holds an unfinished %s of this job; add --resume to continue it", p.folder, k.name)
 	}
 	if err := s.registerRun(p.id, p.folder); err != nil {
 		return err
@@ -74,7 +92,7 @@ func (s *session) execute(ctx context.Context, rf runFlags, k jobKind, p jobLoca
 	}
 	if err := do.start(b); err != nil {
 		if ctx.Err() != nil { // it may have been started
-			return s.leave(b, k, p, rf.quick)
+			return s.leave(b, k, p, o.quick)
 		}
 		return err
 	}
@@ -85,7 +103,7 @@ func (s *session) execute(ctx context.Context, rf runFlags, k jobKind, p jobLoca
 	if err := markStopped(p.folder, state); err != nil {
 		return err
 	}
-	if rf.detach {
+	if o.detach {
 		return s.printDetached(ctx, b, p.id, p.folder, nil)
 	}
 	began := time.Now()
@@ -113,7 +131,7 @@ func (s *session) execute(ctx context.Context, rf runFlags, k jobKind, p jobLoca
 		}
 	}
 	if ctx.Err() != nil {
-		return s.leave(b, k, p, rf.quick)
+		return s.leave(b, k, p, o.quick)
 	}
 	switch {
 	case errors.Is(err, errOutOfSight):
@@ -136,7 +154,8 @@ func (s *session) execute(ctx context.Context, rf runFlags, k jobKind, p jobLoca
 		return fmt.Errorf("%s %s: %w", k.name, p.id, err)
 	}
 	if err != nil {
-		return fmt.Errorf("%s %s: %w; resume with: paretopress %s --resume --out %s%s", k.name, p.id, err, k.command, jobs.ShellWord(p.folder), again(rf.quick))
+		how := fmt.Sprintf("resume with: paretopress %s --resume --out %s%s", k.command, jobs.ShellWord(p.folder), again(o.quick))
+		return fmt.Errorf("%s %s: %w; %s", k.name, p.id, err, cmp.Or(o.again, how))
 	}
 	return do.print(b, time.Since(began))
 }
@@ -189,11 +208,11 @@ func (s *session) leave(b *backend, k jobKind, p jobLocation, quick bool) error 
 
 // backendFor returns the server for a job: one that is running already, or the embedded one with
 // workers. It waits for a server that another process is just starting or stopping.
-func (s *session) backendFor(ctx context.Context, rf runFlags, workers int) (*backend, error) {
-	if rf.detach {
+func (s *session) backendFor(ctx context.Context, o order) (*backend, error) {
+	if o.detach {
 		return s.stayingServer(ctx)
 	}
-	b, err := s.reach(ctx, devserver.Options{Port: rf.port, UIPort: rf.uiPort}, workers, serverPatience)
+	b, err := s.reach(ctx, devserver.Options{Port: o.ports.server, UIPort: o.ports.ui}, o.workers, serverPatience)
 	if err == nil && b.embedded() {
 		s.say("started the Temporal server on %s", s.data)
 	}

@@ -46,13 +46,12 @@ var errNothingNew = errors.New("nothing new")
 
 // exitCode returns the exit code for the error that ended a command in ctx.
 func exitCode(ctx context.Context, err error) int {
-	var usage usageError
 	switch {
 	case err == nil:
 		return exitOK
 	case errors.Is(err, errInterrupted), ctx.Err() != nil && isCanceled(err):
 		return exitInterrupted
-	case errors.As(err, &usage):
+	case errors.Is(err, fault.ErrUsage):
 		return exitUsage
 	case errors.Is(err, fault.ErrChanged) || workflows.Changed(err):
 		return exitChanged

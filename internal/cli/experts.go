@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/internal/fault"
 )
 
 // expertWindows is the number of windows that experts are judged on unless the user says otherwise:
@@ -21,21 +22,21 @@ func checkExperts(cmd *cobra.Command, args []string, in *evalworker.ExportInput)
 	}
 	switch {
 	case !cmd.Flags().Changed("experts"):
-		return usagef("--importance-from says which --experts to keep: say how many")
+		return fault.Usage("--importance-from says which --experts to keep: say how many")
 	case in.Experts < 1:
-		return usagef("--experts: %d, want at least 1", in.Experts)
+		return fault.BadSetting("experts", "%d, want at least 1", in.Experts)
 	case len(args) > 0:
-		return usagef("--experts takes a model, not a run")
+		return fault.Usage("--experts takes a model, not a run")
 	case in.Text != "" && in.Imatrix != "":
-		return usagef("--text and --importance-from both say which --experts to keep: leave one out")
+		return fault.Usage("--text and --importance-from both say which --experts to keep: leave one out")
 	case in.Format != "" && in.Format != evalworker.FormatGGUF:
-		return usagef("--experts writes --format gguf, not %s", in.Format)
+		return fault.Usage("--experts writes --format gguf, not %s", in.Format)
 	}
 	if err := only(cmd, "copies all but experts", own); err != nil {
 		return err
 	}
 	if in.Text == "" && in.Imatrix == "" {
-		return usagef("--experts: give a --text like what the model will read, or --importance-from")
+		return fault.BadSetting("experts", "give a --text like what the model will read, or --importance-from")
 	}
 	if !cmd.Flags().Changed("max-seqs") {
 		in.MaxWindows = expertWindows

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/start"
 	"github.com/paretopress/paretopress/level"
@@ -46,11 +47,11 @@ calibrated on.`,
 		Args: runAndPoint,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if in.NoCard = card == "none"; card != "" && !in.NoCard {
-				return usagef("--card: %q is not none", card)
+				return fault.BadSetting("card", "%q is not none", card)
 			}
 			if split != "" {
 				if in.Split, err = jobs.ParseSize(split); err != nil {
-					return usagef("--split: %w", err)
+					return fault.BadSetting("split", "%w", err)
 				}
 			}
 			if s.brought.file != "" {
@@ -75,7 +76,7 @@ calibrated on.`,
 				in.Point, in.Model = args[1], ""
 				return s.withLevels(cmd.Context(), in.Folder, in.Point, func() error { return s.export(cmd.Context(), in) })
 			case !cmd.Flags().Changed("model"):
-				return usagef("nothing to export: give a run and a point of it, or --model")
+				return fault.Usage("nothing to export: give a run and a point of it, or --model")
 			}
 			return s.export(cmd.Context(), in)
 		},
@@ -137,31 +138,31 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput) error {
 	suffix := strings.ToLower(filepath.Ext(in.Out))
 	switch {
 	case in.Out == "":
-		return usagef("--out: no path given")
+		return fault.BadSetting("out", "no path given")
 	case in.Format == evalworker.FormatHuggingFace && (suffix == ".gguf" || suffix == ".safetensors"):
-		return usagef("--out: --format hf writes a folder, %s is the name of a file", in.Out)
+		return fault.BadSetting("out", "--format hf writes a folder, %s is the name of a file", in.Out)
 	case in.Format == evalworker.FormatGGUF && suffix == ".safetensors":
-		return usagef("--out: %s is not the name of a GGUF file; --format hf writes a folder with safetensors", in.Out)
+		return fault.BadSetting("out", "%s is not the name of a GGUF file; --format hf writes a folder with safetensors", in.Out)
 	case in.TensorTypes != "" && filepath.Clean(in.TensorTypes) == filepath.Clean(in.Out):
-		return usagef("--tensor-types and --out are one file, %s", in.Out)
+		return fault.Usage("--tensor-types and --out are one file, %s", in.Out)
 	case !slices.Contains([]string{evalworker.FormatGGUF, evalworker.FormatHuggingFace, evalworker.FormatRecipe, evalworker.FormatEvoPress}, in.Format):
-		return usagef("--format: %q is not gguf, hf, recipe or evopress", in.Format)
+		return fault.BadSetting("format", "%q is not gguf, hf, recipe or evopress", in.Format)
 	case in.TensorTypes != "" && in.Format != evalworker.FormatGGUF:
-		return usagef("--tensor-types needs --format gguf")
+		return fault.Usage("--tensor-types needs --format gguf")
 	case in.Split != 0 && in.Format != evalworker.FormatGGUF:
-		return usagef("--split needs --format gguf")
+		return fault.Usage("--split needs --format gguf")
 	case in.Runtime != "" && in.Format != evalworker.FormatHuggingFace:
-		return usagef("--runtime needs --format hf")
+		return fault.Usage("--runtime needs --format hf")
 	case in.Activations && in.Format != evalworker.FormatHuggingFace:
-		return usagef("--quantize-activations needs --format hf")
+		return fault.Usage("--quantize-activations needs --format hf")
 	case in.Cache != "" && in.Cache != "f16" && in.Cache != level.CacheFP8:
-		return usagef("--cache-type: %q is neither f16 nor %s", in.Cache, level.CacheFP8)
+		return fault.BadSetting("cache-type", "%q is neither f16 nor %s", in.Cache, level.CacheFP8)
 	case in.Cache == level.CacheFP8 && in.Runtime != jobs.DeployableVLLM:
-		return usagef("--cache-type: %s is for --format hf --runtime vllm; llama.cpp's types are flags of its server", in.Cache)
+		return fault.BadSetting("cache-type", "%s is for --format hf --runtime vllm; llama.cpp's types are flags of its server", in.Cache)
 	case in.Dense != "" && in.Dense != "f16" && in.Dense != "bf16":
-		return usagef("--dense: %q is neither f16 nor bf16", in.Dense)
+		return fault.BadSetting("dense", "%q is neither f16 nor bf16", in.Dense)
 	case in.MaxWindows < 1:
-		return usagef("--max-seqs: %d, want at least 1 window", in.MaxWindows)
+		return fault.BadSetting("max-seqs", "%d, want at least 1 window", in.MaxWindows)
 	}
 	if err := (configuration{text: in.Text, config: in.Config, bank: in.Bank, numerics: in.Numerics, seqLen: in.SeqLen}).check(); err != nil {
 		return err

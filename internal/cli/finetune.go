@@ -9,13 +9,14 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/training"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/workflows"
 )
 
 func (s *session) finetuneCommand() *cobra.Command {
 	var job jobs.Training
-	var rf runFlags
+	var sf startFlags
 	cmd := &cobra.Command{
 		Use:   "finetune [MODEL]",
 		Short: "Train a few weights of a model, compressed or not",
@@ -31,20 +32,25 @@ Interrupted trainings continue with --resume. Every flag can also be a key of a 
   paretopress finetune --model model.gguf --text chats.jsonl --method lora --rank 8 --out my-training
   paretopress finetune --resume --out my-training`,
 		Args: modelArgument,
-		RunE: func(cmd *cobra.Command, _ []string) error { return s.finetune(cmd.Context(), cmd.Flags(), rf) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			r, err := requestOf[jobs.Training](cmd.Flags(), sf)
+			if err != nil {
+				return err
+			}
+			return s.finetune(cmd.Context(), r, sf.ports)
+		},
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
 	finetuneFlags(f, &job)
-	f.StringVarP(&rf.file, "file", "f", "", "YAML file with the flags of the job")
-	f.StringVar(&rf.out, "out", "", "folder of the training (default: runs/ID in the data folder)")
-	f.BoolVar(&rf.resume, "resume", false, "continue the training in --out, or the same job as before")
-	f.BoolVar(&rf.dry, "dry-run", false, "print the job and what it would train, and stop")
+	f.StringVarP(&sf.file, "file", "f", "", "YAML file with the flags of the job")
+	f.StringVar(&sf.out, "out", "", "folder of the training (default: runs/ID in the data folder)")
+	f.BoolVar(&sf.resume, "resume", false, "continue the training in --out, or the same job as before")
+	f.BoolVar(&sf.dry, "dry-run", false, "print the job and what it would train, and stop")
 	s.cache.flag(f)
 	s.storeFlag(f)
 	s.teamFlags(f)
-	f.IntVar(&rf.port, "port", 0, "port of the embedded server (0: a free one)")
-	f.IntVar(&rf.uiPort, "ui-port", 0, "port of the embedded UI (0: a free one)")
+	sf.portFlags(f)
 	briefHelp(cmd, "model", "config", "bank", "text", "method", "density", "steps", "learning-rate", "file", "out", "resume", "dry-run", "store", "data", "json")
 	return cmd
 }
@@ -90,19 +96,19 @@ func finetuneFlags(f *pflag.FlagSet, j *jobs.Training) {
 }
 
 // finetune starts or resumes a training and prints its result.
-func (s *session) finetune(ctx context.Context, flags *pflag.FlagSet, rf runFlags) error {
-	p, err := s.planTraining(ctx, flags, rf)
+func (s *session) finetune(ctx context.Context, r request[jobs.Training], on ports) error {
+	p, err := s.planTraining(ctx, r)
 	if err != nil {
 		return err
 	}
 	if !p.exists && p.job.TeachesItself() {
-		return usageError{jobs.ErrOwnTeacher}
+		return fault.AsUsage(jobs.ErrOwnTeacher)
 	}
-	if rf.dry {
+	if r.dry {
 		return s.dryRunTraining(ctx, p)
 	}
-	if p.exists && !rf.resume {
-		if done, err := p.done(); err != nil {
+	if p.exists && !r.resume {
+		if done, err := trained(p.folder, p.job); err != nil {
 			return err
 		} else if done {
 			s.say("this training was done before; its result is below (--seed N trains again)")
@@ -121,7 +127,7 @@ func (s *session) finetune(ctx context.Context, flags *pflag.FlagSet, rf runFlag
 	if err := s.openStore(ctx, p.folder); err != nil {
 		return err
 	}
-	return s.execute(ctx, rf, trainingKind, p.jobLocation, 1, jobSteps{
+	return s.execute(ctx, order{kind: trainingKind, at: p.jobLocation, workers: 1, resume: r.resume, ports: on}, jobSteps{
 		write: func() error { return p.job.Write(p.folder) },
 		start: func(b *backend) (err error) {
 			in := evalworker.FinetuneInput(p.folder, p.id, p.job)

@@ -3,12 +3,14 @@ package cli
 import (
 	"errors"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/search"
 )
 
@@ -25,7 +27,7 @@ func checkRepeated(root *cobra.Command, args []string) error {
 	_ = cmd.Flags().ParseAll(args, func(f *pflag.Flag, value string) error {
 		before, twice := given[f.Name]
 		if _, list := f.Value.(pflag.SliceValue); twice && !list && value != before && repeated == nil {
-			repeated = usagef("--%s is given as %q and as %q; it takes one value", f.Name, before, value)
+			repeated = fault.Usage("--%s is given as %q and as %q; it takes one value", f.Name, before, value)
 		}
 		given[f.Name] = value
 		return nil
@@ -39,11 +41,11 @@ func modelArgument(cmd *cobra.Command, args []string) error {
 	case len(args) == 0:
 		return nil
 	case bareUnit.MatchString(args[0]):
-		return usagef("%s stands alone; write a size without a space, as in 4.5%s", args[0], args[0])
+		return fault.Usage("%s stands alone; write a size without a space, as in 4.5%s", args[0], args[0])
 	case len(args) > 1:
-		return usagef("%s takes one model, got %q", cmd.CommandPath(), args)
+		return fault.Usage("%s takes one model, got %q", cmd.CommandPath(), args)
 	case cmd.Flags().Changed("model"):
-		return usagef("--model is given as %q and as the argument %q; it takes one value", cmd.Flags().Lookup("model").Value, args[0])
+		return fault.Usage("--model is given as %q and as the argument %q; it takes one value", cmd.Flags().Lookup("model").Value, args[0])
 	}
 	return cmd.Flags().Set("model", args[0])
 }
@@ -54,17 +56,14 @@ var bareUnit = regexp.MustCompile(`(?i)^[kmg]i?b$`)
 // commaFloat matches the error of a flag whose number has a comma for the point.
 var commaFloat = regexp.MustCompile(`^invalid argument "([0-9]+),([0-9]+)" for "(?:-., )?(--[a-z-]+)" flag: strconv.ParseFloat`)
 
-// bareTime matches the error of a flag whose time has no unit.
-var bareTime = regexp.MustCompile(`^invalid argument "([0-9.]+)" for "(?:-., )?(--[a-z-]+)" flag: time: missing unit`)
-
 // unknownFlag returns the error for a flag that a command does not have, with those that are most
 // like it.
 func unknownFlag(cmd *cobra.Command, name string) error {
 	if run, _, err := cmd.Find([]string{"run"}); err == nil && run != cmd && run.Flags().Lookup(name) != nil {
-		return usagef("%s has no flag --%s; did you mean %s --%s?", cmd.CommandPath(), name, run.CommandPath(), name)
+		return fault.Usage("%s has no flag --%s; did you mean %s --%s?", cmd.CommandPath(), name, run.CommandPath(), name)
 	}
 	if cmd.Flags().Lookup(name) != nil { // -size 90MB
-		return usagef("-%s wants another dash; did you mean --%s?", name, name)
+		return fault.Usage("-%s wants another dash; did you mean --%s?", name, name)
 	}
 	names := &cobra.Command{} // which compares words
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
@@ -74,10 +73,10 @@ func unknownFlag(cmd *cobra.Command, name string) error {
 	})
 	for names.SuggestionsMinimumDistance = 1; names.SuggestionsMinimumDistance <= 2; names.SuggestionsMinimumDistance++ {
 		if like := names.SuggestionsFor(name); len(like) > 0 {
-			return usagef("%s has no flag --%s; did you mean --%s?", cmd.CommandPath(), name, strings.Join(like, " or --"))
+			return fault.Usage("%s has no flag --%s; did you mean --%s?", cmd.CommandPath(), name, strings.Join(like, " or --"))
 		}
 	}
-	return usagef("%s has no flag --%s; see %s --help", cmd.CommandPath(), name, cmd.CommandPath())
+	return fault.Usage("%s has no flag --%s; see %s --help", cmd.CommandPath(), name, cmd.CommandPath())
 }
 
 // flagError returns the error of a command line that cannot be parsed.
@@ -91,23 +90,20 @@ func flagError(cmd *cobra.Command, err error) error {
 		return unknownFlag(cmd, name)
 	}
 	if m := commaFloat.FindStringSubmatch(err.Error()); m != nil {
-		return usagef("%s: %s,%s has a decimal comma, want a point as in %s.%s", m[3], m[1], m[2], m[1], m[2])
-	}
-	if m := bareTime.FindStringSubmatch(err.Error()); m != nil {
-		return usagef("%s: %s has no unit, want one as in %sm or %sh", m[2], m[1], m[1], m[1])
+		return fault.Usage("%s: %s,%s has a decimal comma, want a point as in %s.%s", m[3], m[1], m[2], m[1], m[2])
 	}
 	if m := badValue.FindStringSubmatch(err.Error()); m != nil {
 		flag, value, why := m[2], m[1], m[3]
 		switch {
-		case strings.HasPrefix(why, value): // which says it all
-			return usagef("%s: %s", flag, why)
+		case strings.HasPrefix(why, value), strings.HasPrefix(why, strings.Trim(value, `"`)+" "): // which says it all
+			return fault.Usage("%s: %s", flag, why)
 		case strings.HasPrefix(why, "strconv.ParseInt"), strings.HasPrefix(why, "strconv.ParseUint"):
-			return usagef("%s: %s is not a whole number", flag, value)
+			return fault.Usage("%s: %s is not a whole number", flag, value)
 		case strings.HasPrefix(why, "strconv.ParseFloat"):
-			return usagef("%s: %s is not a number", flag, value)
+			return fault.Usage("%s: %s is not a number", flag, value)
 		}
 	}
-	return usageError{err}
+	return fault.AsUsage(err)
 }
 
 // badValue matches the error of a flag that does not take its value.
@@ -130,4 +126,9 @@ func fractions(f *pflag.FlagSet, names ...string) {
 		flag := f.Lookup(name)
 		flag.Value = fraction{flag.Value}
 	}
+}
+
+// anyChanged reports whether any of the named flags was given.
+func anyChanged(flags *pflag.FlagSet, names ...string) bool {
+	return slices.ContainsFunc(names, flags.Changed)
 }

@@ -62,8 +62,9 @@ func TestPercentages(t *testing.T) {
 	flags := pflag.NewFlagSet("run", pflag.ContinueOnError)
 	jobFlags(flags, &jobs.Run{})
 	require.NoError(t, flags.Parse([]string{"--target", "sparsity=50%", "--heal-density", "2%"}))
-	job, err := readJob(flags, file, jobFlags)
+	r, err := requestOf[jobs.Run](flags, startFlags{file: file})
 	require.NoError(t, err)
+	job := r.job
 	job.SetDefaults()
 	require.Equal(t, jobs.Run{Target: "sparsity=0.5", Heal: "best", SparsityStep: 0.125, HealDensity: 0.02, Name: "5%"},
 		jobs.Run{Target: job.Target, Heal: job.Heal, SparsityStep: job.SparsityStep, HealDensity: job.HealDensity, Name: job.Name})

@@ -2,9 +2,7 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
@@ -80,15 +78,6 @@ func absolute(f *front.Front, folder string) {
 	for i := range f.Baselines {
 		locate(&f.Baselines[i].Compressed)
 	}
-}
-
-// finished reports whether the run in folder has spent its budget or tried all candidates.
-func finished(folder string) (bool, error) {
-	front, err := front.Read(folder)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil && !front.Partial, err
 }
 
 // printFront prints a table of the points and their baselines, smallest first.
@@ -490,17 +479,32 @@ func answersOf(p plan, front front.Front) (all []answerReport) {
 	return all
 }
 
-// reportOf returns the result of a run for --json. A job of one size has its file as such.
-func (s *session) reportOf(p plan, f front.Front) runReport {
-	r := runReport{Run: p.id, Folder: p.folder, Front: filepath.Join(p.folder, jobdir.Front), Tokens: f.Tokens, Answers: answersOf(p, f), Notes: p.notes()}
+// sayNotes says what a user must know of the files of a run, for whoever reads the log of a script
+// or of publish, and returns it.
+func (s *session) sayNotes(p plan, f front.Front) []string {
+	notes := p.warnings(f)
+	for _, note := range notes {
+		s.say("note    %s", note)
+	}
+	return notes
+}
+
+// warnings returns the notes of a run, and what has gone wrong when llama.cpp ran its files.
+func (p plan) warnings(f front.Front) []string {
+	notes := p.notes()
 	for _, file := range f.Files {
-		r.Files, r.Start = append(r.Files, file.Path), p.starts(f, file).Server(p.job.Deployable)
 		if t := p.trial(file); t != nil && t.Alarming() {
-			r.Notes = append(r.Notes, filepath.Base(file.Path)+" "+t.String())
+			notes = append(notes, filepath.Base(file.Path)+" "+t.String())
 		}
 	}
-	for _, note := range r.Notes { // for whoever reads the log of a script, or of publish
-		s.say("note    %s", note)
+	return notes
+}
+
+// reportOf returns the result of a run for --json. A job of one size has its file as such.
+func (s *session) reportOf(p plan, f front.Front) runReport {
+	r := runReport{Run: p.id, Folder: p.folder, Front: filepath.Join(p.folder, jobdir.Front), Tokens: f.Tokens, Answers: answersOf(p, f), Notes: s.sayNotes(p, f)}
+	for _, file := range f.Files {
+		r.Files, r.Start = append(r.Files, file.Path), p.starts(f, file).Server(p.job.Deployable)
 	}
 	if (p.job.Target != "" || p.job.Memory != "") && len(r.Files) == 1 {
 		r.File, r.Files = r.Files[0], nil

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/model"
@@ -38,7 +39,7 @@ func (s *session) fetchModel(ctx context.Context, ref string) (pinned, path stri
 	}
 	r, err := hub.Parse(ref)
 	if err != nil {
-		return "", "", usageError{err}
+		return "", "", fault.AsUsage(err)
 	}
 	m, err := s.download(ctx, r, s.before != nil)
 	var l *hub.Lacking

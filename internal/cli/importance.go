@@ -10,6 +10,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/evalworker/score"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -45,11 +46,11 @@ func (s *session) exportImportance(cmd *cobra.Command, args []string, out string
 		}
 		model = job.Model
 	case in.Model == "":
-		return usagef("--imatrix: of which model? Give a run, or --model and --text")
+		return fault.BadSetting("imatrix", "of which model? Give a run, or --model and --text")
 	case in.Text == "" && in.Model != jobs.Builtin:
-		return usagef("--imatrix: give a --text like what the model will read")
+		return fault.BadSetting("imatrix", "give a --text like what the model will read")
 	case o.MaxWindows < 1:
-		return usagef("--max-seqs: %d, want at least 1 window", o.MaxWindows)
+		return fault.BadSetting("max-seqs", "%d, want at least 1 window", o.MaxWindows)
 	}
 	if err := (configuration{text: in.Text, numerics: in.Numerics, seqLen: in.SeqLen}).check(); err != nil {
 		return err
@@ -92,7 +93,7 @@ func only(cmd *cobra.Command, why string, names []string) error {
 		}
 	})
 	if len(others) > 0 {
-		return usagef("--%s %s: leave out %s", names[0], why, strings.Join(others, ", "))
+		return fault.Usage("--%s %s: leave out %s", names[0], why, strings.Join(others, ", "))
 	}
 	return nil
 }

@@ -4,52 +4,65 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"reflect"
+	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/plaintext"
 )
 
-// setting is a key of a job's file with its value as a flag takes it.
+// setting is a key of a job with its value, as a flag takes it.
 type setting struct {
 	key, value string
-	line       int
-	nodes      [2]*yaml.Node // of the file
+	line       int // of a file
 }
 
-// readSettings reads a job's file. Keys may be written with _ for -, and lists as lists. Keys
-// without a value are left out.
-func readSettings(file string) (all []setting, err error) {
-	data, err := os.ReadFile(file)
-	if err != nil {
-		return nil, usagef("--file: %w", err)
+// jobFile is a job as YAML or JSON.
+type jobFile struct {
+	name     string // by which errors call it
+	settings []setting
+}
+
+// readJobFile reads the file that --file names. Without a path it is empty.
+func readJobFile(path string) (jobFile, error) {
+	if path == "" {
+		return jobFile{}, nil
 	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return jobFile{}, fault.BadSetting("file", "%w", err)
+	}
+	name := "--file: " + path
+	all, err := parseSettings(name, data)
+	return jobFile{name, all}, err
+}
+
+// parseSettings parses a job's file. Keys may be written with _ for -, and lists as lists. Keys
+// without a value are left out.
+func parseSettings(file string, data []byte) (all []setting, err error) {
 	if data, err = plaintext.Decode(data); err != nil {
-		return nil, usagef("--file: %s: %w", file, err)
+		return nil, fault.Usage("%s: %w", file, err)
 	}
 	if len(data) == 0 {
-		return nil, usagef("--file: %s is empty", file)
+		return nil, fault.Usage("%s is empty", file)
 	}
 	data = bytes.ReplaceAll(plaintext.Blank(data, plaintext.Fence), []byte(":\u00a0"), []byte(": ")) // as lines copied from a web page have it
 	var doc yaml.Node
 	err = yaml.Unmarshal(data, &doc)
 	if line := escapedPath(data, err != nil); line > 0 {
-		return nil, usagef("--file: %s:%d: backslashes between double quotes are escapes in YAML; use single quotes or /", file, line)
+		return nil, fault.Usage("%s:%d: backslashes between double quotes are escapes in YAML; use single quotes or /", file, line)
 	}
 	if err != nil {
-		return nil, usagef("--file: %s is not YAML with a line \"key: value\" for each setting: %w", file, err)
+		return nil, fault.Usage("%s is not YAML with a line \"key: value\" for each setting: %w", file, err)
 	}
 	if len(doc.Content) == 0 {
 		return nil, nil
 	}
 	top := doc.Content[0]
 	if top.Kind != yaml.MappingNode {
-		return nil, usagef("--file: %s is not a job, which has a line \"key: value\" for each setting", file)
+		return nil, fault.Usage("%s is not a job, which has a line \"key: value\" for each setting", file)
 	}
 	seen := map[string]int{}
 	for i := 0; i+1 < len(top.Content); i += 2 {
@@ -57,17 +70,17 @@ func readSettings(file string) (all []setting, err error) {
 		if v.Kind == yaml.AliasNode {
 			v = v.Alias
 		}
-		s := setting{key: strings.ReplaceAll(k.Value, "_", "-"), value: v.Value, line: k.Line, nodes: [2]*yaml.Node{k, v}}
+		s := setting{key: strings.ReplaceAll(k.Value, "_", "-"), value: v.Value, line: k.Line}
 		if v.Tag == "!!null" {
 			continue
 		}
 		if first, twice := seen[s.key]; twice {
-			return nil, usagef("--file: %s:%d: %s is given on line %d already", file, s.line, s.key, first)
+			return nil, fault.Usage("%s:%d: %s is given on line %d already", file, s.line, s.key, first)
 		}
 		seen[s.key] = s.line
 		for i, item := range v.Content {
 			if v.Kind != yaml.SequenceNode || item.Kind != yaml.ScalarNode {
-				return nil, usagef("--file: %s:%d: %s: want a value, or a list of values", file, s.line, s.key)
+				return nil, fault.Usage("%s:%d: %s: want a value, or a list of values", file, s.line, s.key)
 			}
 			s.value += strings.Repeat(",", min(i, 1)) + item.Value
 		}
@@ -76,133 +89,77 @@ func readSettings(file string) (all []setting, err error) {
 	return all, nil
 }
 
-// set sets a flag to the value of a setting.
-func (s setting) set(file string, flags *pflag.FlagSet) error {
-	f := flags.Lookup(s.key)
-	if f.Value.Type() == "bool" { // as YAML has it beside true and false
-		if b, ok := map[string]string{"yes": "true", "on": "true", "no": "false", "off": "false"}[strings.ToLower(s.value)]; ok {
-			s.value = b
-		}
+// text returns the value as a flag of some type takes it. kind is pflag's name of the type.
+func (s setting) text(kind string) string {
+	if b, ok := map[string]string{"yes": "true", "on": "true", "no": "false", "off": "false"}[strings.ToLower(s.value)]; ok && kind == "bool" {
+		return b
 	}
-	if f.Value.Type() == "intSlice" {
-		s.value = strings.ReplaceAll(s.value, " ", "")
-	}
-	err := flags.Set(s.key, s.value)
-	if err == nil {
-		return nil
-	}
+	return s.value
+}
+
+// invalid returns the error for a setting of the file whose value is not of some type.
+func (f jobFile) invalid(s setting, kind string, why error) error {
 	want, ok := map[string]string{
-		"int": "a whole number", "uint64": "a whole number from 0 on", "float64": "a number", "bool": "true or false", "duration": "a time such as 2h or 30m", "intSlice": "whole numbers",
-	}[f.Value.Type()]
+		"int": "a whole number", "uint64": "a whole number from 0 on", "float32": "a number", "float64": "a number", "bool": "true or false",
+		"time.Duration": "a time such as 2h or 30m", "[]int": "whole numbers",
+	}[kind]
 	if ok {
-		return usagef("--file: %s:%d: %s: %q is not %s", file, s.line, s.key, s.value, want)
+		why = fmt.Errorf("%q is not %s", s.value, want)
 	}
-	return usagef("--file: %s:%d: %s: %s", file, s.line, s.key, strings.TrimPrefix(err.Error(), fmt.Sprintf("invalid argument %q for \"--%s\" flag: ", s.value, s.key)))
+	if s.line == 0 {
+		return fault.AsUsage(&fault.SettingError{Key: s.key, Err: why})
+	}
+	return fault.Usage("%s:%d: %s: %w", f.name, s.line, s.key, why)
 }
 
-// fieldsOf returns the keys of a kind of job.
-func fieldsOf[T jobs.Run | jobs.Training | jobs.Subnets]() map[string]bool {
-	keys := map[string]bool{}
-	for f := range reflect.TypeFor[T]().Fields() {
-		name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
-		keys[name] = true
-	}
-	return keys
-}
-
-// setFromFile sets those flags of a command that its job has no field for, such as --out, as its
-// job's file says, unless the command line has them.
-func setFromFile(cmd *cobra.Command) error {
-	fields, ok := map[string]map[string]bool{"run": fieldsOf[jobs.Run](), "finetune": fieldsOf[jobs.Training](), "nas": fieldsOf[jobs.Subnets]()}[cmd.Name()]
-	flags := cmd.Flags()
-	file := flags.Lookup("file")
-	if !ok || file == nil || file.Value.String() == "" {
-		return nil
-	}
-	all, err := readSettings(file.Value.String())
-	if err != nil {
-		return err
-	}
-	sized := cmd.Name() == "run" && (flags.Changed("size") || flags.Changed("bpw") || flags.Changed("target") || flags.Changed("write"))
-	for _, s := range all {
-		if fields[s.key] || flags.Lookup(s.key) == nil || flags.Changed(s.key) {
+// into sets the fields of the struct that job points to, and returns the keys of those that a user
+// may give. A key without a field is an error, unless others accepts it; others may be nil.
+func (f jobFile) into(job any, others func(key string) bool) (given []string, err error) {
+	var unknown []setting
+	for _, s := range f.settings {
+		field, ok := fieldOf(job, s.key)
+		if !ok {
+			if others == nil || !others(s.key) {
+				unknown = append(unknown, s)
+			}
 			continue
 		}
-		if s.key == "size" || s.key == "bpw" { // of run: a target by another name
-			if sized {
-				continue
-			}
-			for _, other := range all {
-				if other.key == "target" || other.key == "write" {
-					return usagef("--file: %s:%d: %s and %s are the same; give one of them", file.Value, s.line, s.key, other.key)
-				}
-			}
+		kind := field.Type().String()
+		if err := setField(field, s.text(kind)); err != nil {
+			return nil, f.invalid(s, kind, err)
 		}
-		if err := s.set(file.Value.String(), flags); err != nil {
-			return err
+		if !filledIn(s.key) {
+			given = append(given, s.key)
 		}
 	}
-	return nil
+	if len(unknown) > 0 {
+		return nil, f.unknownKeys(unknown)
+	}
+	return given, nil
+}
+
+// filledIn reports whether a key is one that the program writes into a job's file.
+func filledIn(key string) bool {
+	return strings.HasSuffix(key, "-digest") || slices.Contains([]string{"known-as", "instructions", "as-bytes"}, key)
 }
 
 // maxUnknown is the number of unknown keys that an error names.
 const maxUnknown = 3
 
-// applyFile sets the fields of a job as its file says. over has the job's flags, and flags all of
-// the command's.
-func applyFile[T jobs.Run | jobs.Training | jobs.Subnets](job *T, file string, over, flags *pflag.FlagSet) (given []string, err error) {
-	all, err := readSettings(file)
-	if err != nil {
-		return nil, err
-	}
-	fields := fieldsOf[T]()
-	rest := &yaml.Node{Kind: yaml.MappingNode}
-	var unknown []setting
-	for _, s := range all {
-		switch {
-		case over.Lookup(s.key) != nil:
-		case fields[s.key]: // filled in by the program
-			key := *s.nodes[0]
-			key.Value = s.key
-			rest.Content = append(rest.Content, &key, s.nodes[1])
-		case flags.Lookup(s.key) == nil:
-			unknown = append(unknown, s)
-		}
-	}
-	if len(unknown) > 0 {
-		return nil, unknownKeys(file, unknown)
-	}
-	data, err := yaml.Marshal(rest)
-	if err != nil {
-		return nil, err
-	}
-	if *job, err = jobs.Decode[T](data); err != nil {
-		return nil, usagef("--file: %s: %w", file, err)
-	}
-	for _, s := range all {
-		if over.Lookup(s.key) == nil {
-			continue
-		}
-		if err := s.set(file, over); err != nil {
-			return nil, err
-		}
-		given = append(given, s.key)
-	}
-	return given, nil
-}
-
-// unknownKeys returns the error for a file with keys that no job has.
-func unknownKeys(file string, unknown []setting) error {
-	if strings.HasPrefix(unknown[0].key, "model.") || strings.HasPrefix(unknown[0].key, "lm-head") {
-		return usagef("--file: %s is not a job but a file of levels, which eval, export and finetune take with --config", file)
+// unknownKeys returns the error for keys that no job has.
+func (f jobFile) unknownKeys(unknown []setting) error {
+	if first := unknown[0]; first.line == 0 {
+		return fault.BadSetting(first.key, "there is no such setting")
+	} else if strings.HasPrefix(first.key, "model.") || strings.HasPrefix(first.key, "lm-head") {
+		return fault.Usage("%s is not a job but a file of levels, which eval, export and finetune take with --config", f.name)
 	}
 	var names []string
 	for _, s := range unknown[:min(len(unknown), maxUnknown)] {
-		names = append(names, fmt.Sprintf("%.40q (line %d)", s.nodes[0].Value, s.line))
+		names = append(names, fmt.Sprintf("%.40q (line %d)", s.key, s.line))
 	}
 	more := ""
 	if n := len(unknown) - maxUnknown; n > 0 {
 		more = fmt.Sprintf(" and %d more", n)
 	}
-	return usagef("--file: %s: there is no setting %s%s; every flag is one", file, strings.Join(names, ", "), more)
+	return fault.Usage("%s: there is no setting %s%s; the keys are the names of flags", f.name, strings.Join(names, ", "), more)
 }

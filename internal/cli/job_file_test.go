@@ -23,7 +23,11 @@ func jobOf(t *testing.T, file string, args ...string) (jobs.Run, error) {
 	flags := pflag.NewFlagSet("run", pflag.ContinueOnError)
 	jobFlags(flags, &jobs.Run{})
 	require.NoError(t, flags.Parse(args))
-	return readJob(flags, name, jobFlags)
+	r, err := requestOf[jobs.Run](flags, startFlags{file: name})
+	if err != nil {
+		return r.job, err
+	}
+	return r.checked("")
 }
 
 // Whatever a flag takes, a job's file takes.

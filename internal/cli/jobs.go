@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	enumspb "go.temporal.io/api/enums/v1"
 
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/workflows"
@@ -83,7 +84,7 @@ func (s *session) extendCommand() *cobra.Command {
 		Use: "extend RUN", Short: "Add tokens to the budget of a run", Args: exactArgs(1, "the id or the folder of a run"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if tokens < 1 {
-				return usagef("--tokens: %d, want at least 1", tokens)
+				return fault.BadSetting("tokens", "%d, want at least 1", tokens)
 			}
 			return s.withJob(cmd.Context(), args[0], func(ctx context.Context, b *backend, id string) error {
 				if err := s.checkAtWork(ctx, b, id); err != nil {
@@ -190,14 +191,16 @@ func (s *session) jobResume(ctx context.Context, run string) error {
 	}
 	kind, err := kindAt(folder)
 	if err != nil {
-		return usagef("%s: %w", run, err)
+		return fault.Usage("%s: %w", run, err)
 	}
-	cmd := map[jobKind]func() *cobra.Command{runKind: s.runCommand, trainingKind: s.finetuneCommand, subnetsKind: s.nasCommand}[kind]()
-	if err := cmd.ParseFlags([]string{"--resume", "--out", folder}); err != nil {
-		return err
+	at := where{out: folder, resume: true}
+	switch kind {
+	case trainingKind:
+		return s.finetune(ctx, request[jobs.Training]{where: at}, ports{})
+	case subnetsKind:
+		return s.nas(ctx, request[jobs.Subnets]{where: at}, ports{})
 	}
-	cmd.SetContext(ctx)
-	return cmd.RunE(cmd, nil)
+	return s.run(ctx, runRequest{request: request[jobs.Run]{where: at}}, order{}, nil)
 }
 
 // printUpdate prints the effect of an update.
@@ -368,24 +371,23 @@ func (s *session) jobWatch(ctx context.Context, b *backend, id string) error {
 		}
 	}
 	if st.Training != nil {
-		job, err := jobs.ReadTraining(st.Folder)
+		p, err := planAt(id, st.Folder, jobs.ReadTraining)
 		if err != nil {
 			return err
 		}
-		return s.printTraining(trainingPlan{jobLocation{id: id, folder: st.Folder}, job}, b)
+		return s.printTraining(p, b)
 	}
 	if st.Subnets != nil {
-		job, err := jobs.ReadSubnets(st.Folder)
+		p, err := planAt(id, st.Folder, jobs.ReadSubnets)
 		if err != nil {
 			return err
 		}
-		return s.printSubnets(subnetsPlan{jobLocation{id: id, folder: st.Folder}, job}, b, 0)
+		return s.printSubnets(p, b, 0)
 	}
-	job, err := jobs.ReadRun(st.Folder)
-	if err != nil {
+	var p plan
+	if p.planOf, err = planAt(id, st.Folder, jobs.ReadRun); err != nil {
 		return err
 	}
-	p := plan{jobLocation: jobLocation{id: id, folder: st.Folder}, job: job}
 	if row, err := readJobRow(id, st.Folder); err == nil && row.State == stateQuick && s.quickResult(p) {
 		return nil
 	}

@@ -224,18 +224,14 @@ func readRow(id, folder string) (jobRow, error) {
 	}
 	row.Model, row.Space, row.Target, row.Budget = job.ModelName(), job.Space, targetOf(job), job.Budget
 	front, err := front.Read(folder)
-	switch {
-	case errors.Is(err, os.ErrNotExist):
-	case err != nil:
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return row, err
-	default:
-		row.Tokens = front.Tokens
-		switch {
-		case !front.Partial:
-			row.State, row.Phase = stateDone, payload.PhaseDone
-		case front.Ended == payload.EndedQuick:
-			row.State = stateQuick
-		}
+	}
+	switch row.Tokens = front.Tokens; reachedIn(front, err) {
+	case reachedQuick:
+		row.State = stateQuick
+	case reachedStop, reachedEnd:
+		row.State, row.Phase = stateDone, payload.PhaseDone
 	}
 	return row, nil
 }
@@ -281,7 +277,7 @@ func readSubnetsRow(row jobRow) (jobRow, error) {
 		}
 		row.Tokens += front.Tokens
 	}
-	left, err := subnetsPlan{jobLocation{folder: row.Folder}, job}.left()
+	left, err := stepLeft(row.Folder, job)
 	if err == nil && left == "" {
 		row.State, row.Phase = stateDone, payload.PhaseDone
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/start"
@@ -25,7 +26,7 @@ func (s *session) jobRemoveCommand() *cobra.Command {
 		Use: "rm RUN…", Short: "Remove runs and trainings that are not running, but not the models that they wrote",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usagef("%s takes the ids or the folders of runs and trainings", cmd.CommandPath())
+				return fault.Usage("%s takes the ids or the folders of runs and trainings", cmd.CommandPath())
 			}
 			return nil
 		},
@@ -71,7 +72,7 @@ func (k jobKind) removeFiles(folder string, all bool) error {
 func (s *session) removeJob(ctx context.Context, name string, all bool) error {
 	folder, err := s.findJob(name, "run")
 	if err != nil && (s.external() || s.store != "") {
-		return usagef("%s has no folder on this machine; paretopress store prune %[1]s removes one in a store, and the server lists a job until its namespace's retention is over", name)
+		return fault.Usage("%s has no folder on this machine; paretopress store prune %[1]s removes one in a store, and the server lists a job until its namespace's retention is over", name)
 	}
 	if err != nil {
 		return err
@@ -94,7 +95,7 @@ func (s *session) removeJob(ctx context.Context, name string, all bool) error {
 			return err
 		}
 		if running && !interrupted(folder) {
-			return usagef("%s is at work: end it first with paretopress jobs cancel %s%s", id, id, s.serverFlags())
+			return fault.Usage("%s is at work: end it first with paretopress jobs cancel %s%s", id, id, s.serverFlags())
 		}
 	} else if !errors.Is(err, errNoServer) {
 		return err

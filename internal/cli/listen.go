@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/paretopress/paretopress/internal/fault"
 )
 
 // page is an HTTP server of this process for a tool of the user's.
@@ -28,7 +30,7 @@ func listen(flag, address string, h http.Handler) (*page, error) {
 	var wrong *net.AddrError
 	var unknown *net.DNSError
 	if errors.As(err, &wrong) || errors.As(err, &unknown) {
-		return nil, usagef("%s: %q is not an address such as 127.0.0.1:9090", flag, address)
+		return nil, fault.Usage("%s: %q is not an address such as 127.0.0.1:9090", flag, address)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", flag, err)

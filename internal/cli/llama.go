@@ -15,6 +15,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	library "github.com/paretopress/paretopress/internal/llama"
 	"github.com/paretopress/paretopress/model"
@@ -125,7 +126,7 @@ func (s *session) checkLlama(ck *model.Checkpoint) error {
 // checkEvaluator returns an error for an evaluator that there is not; empty is the one that fits.
 func checkEvaluator(name string) error {
 	if names := []string{evaluator.Engine, llama.Name}; name != "" && name != names[0] && name != names[1] {
-		return usagef("--evaluator: %q is neither %s", name, strings.Join(names, " nor "))
+		return fault.BadSetting("evaluator", "%q is neither %s", name, strings.Join(names, " nor "))
 	}
 	return nil
 }

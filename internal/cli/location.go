@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -13,10 +14,10 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
@@ -43,6 +44,23 @@ func kindAt(folder string) (k jobKind, err error) {
 		}
 	}
 	return k, err
+}
+
+// where is what a user says of the folder of a job.
+type where struct {
+	out    string // the folder, or the id of a job to resume; empty: in the data folder
+	resume bool
+	dry    bool // nothing is to be written
+
+	aliases map[string]string // by the key of a setting, the one by which the user gave it
+}
+
+// alias returns a setting as the user gave it: a target without its kind.
+func (at where) alias(key, value string) (string, string) {
+	if at.aliases[key] == "" {
+		return key, value
+	}
+	return at.aliases[key], strings.TrimPrefix(strings.TrimPrefix(value, "size="), "bpw=")
 }
 
 // jobLocation is the id and the folder of a job that is about to be started or resumed.
@@ -90,7 +108,7 @@ func (s *session) known(name string, key []byte) (id, folder string, err error) 
 // none its error is fs.ErrNotExist. models are those that the job reads.
 //
 // A job that was done in another folder than --out is copied there, except for a dry run.
-func (s *session) locate(k jobKind, name string, key []byte, rf runFlags, keyIn func(folder string) ([]byte, error), models ...string) (p jobLocation, err error) {
+func (s *session) locate(k jobKind, name string, key []byte, at where, keyIn func(folder string) ([]byte, error), models ...string) (p jobLocation, err error) {
 	id, earlier, err := s.known(name, key)
 	if err != nil {
 		return p, err
@@ -101,20 +119,20 @@ func (s *session) locate(k jobKind, name string, key []byte, rf runFlags, keyIn 
 			earlier = ""
 		}
 	}
-	if rf.out == "" {
+	if at.out == "" {
 		if err := s.needData(); err != nil {
 			return p, err
 		}
 		p.folder, p.exists = filepath.Join(s.runsDir(), p.id), earlier != ""
 		if p.exists {
 			p.folder = earlier
-		} else if rf.resume {
-			return p, usagef("--resume: %w in %s; paretopress jobs lists those that can be resumed", errNothingToResume, s.runsDir())
+		} else if at.resume {
+			return p, fault.BadSetting("resume", "%w in %s; paretopress jobs lists those that can be resumed", errNothingToResume, s.runsDir())
 		}
 		p.folder, err = filepath.Abs(p.folder)
 		return p, err
 	}
-	if p.folder, err = filepath.Abs(rf.out); err != nil {
+	if p.folder, err = filepath.Abs(at.out); err != nil {
 		return p, err
 	}
 	begun, err := k.begun(p.folder)
@@ -127,7 +145,7 @@ func (s *session) locate(k jobKind, name string, key []byte, rf runFlags, keyIn 
 			return p, err
 		}
 		if string(old) != string(key) {
-			return p, usagef("--out: %s holds a %s of another job%s; take another folder, or continue that one with %s --resume --out %s", p.folder, k.name, unlike(old, key), k.command, jobs.ShellWord(p.folder))
+			return p, fault.BadSetting("out", "%s holds a %s of another job%s; take another folder, or continue that one with %s --resume --out %s", p.folder, k.name, at.unlike(old, key), k.command, jobs.ShellWord(p.folder))
 		}
 		p.exists = true
 		p.id, err = jobs.ReadID(p.folder) // a copy has its own
@@ -136,7 +154,7 @@ func (s *session) locate(k jobKind, name string, key []byte, rf runFlags, keyIn 
 	if err := k.checkOut(p.folder, models); err != nil {
 		return p, err
 	}
-	if earlier == "" || rf.dry {
+	if earlier == "" || at.dry {
 		return p, nil
 	}
 	row, err := readJobRow(p.id, earlier)
@@ -144,7 +162,7 @@ func (s *session) locate(k jobKind, name string, key []byte, rf runFlags, keyIn 
 		return p, err
 	}
 	if row.State != stateDone {
-		return p, usagef("this job was started in %s; continue it with: paretopress %s --resume --out %s", earlier, k.command, jobs.ShellWord(earlier))
+		return p, fault.Usage("this job was started in %s; continue it with: paretopress %s --resume --out %s", earlier, k.command, jobs.ShellWord(earlier))
 	}
 	s.say("copying what was done in %s to %s", earlier, p.folder)
 	p.exists = true
@@ -157,7 +175,7 @@ func (s *session) locate(k jobKind, name string, key []byte, rf runFlags, keyIn 
 }
 
 // unlike names the settings in which the keys of two jobs differ, which are YAML, in brackets.
-func unlike(a, b []byte) string {
+func (at where) unlike(a, b []byte) string {
 	var was, now map[string]any
 	if yaml.Unmarshal(a, &was) != nil || yaml.Unmarshal(b, &now) != nil {
 		return ""
@@ -165,19 +183,19 @@ func unlike(a, b []byte) string {
 	var names []string
 	for name, v := range now {
 		if !reflect.DeepEqual(v, was[name]) {
-			names = append(names, "--"+name)
+			names = append(names, "--"+cmp.Or(at.aliases[name], name))
 		}
 		delete(was, name)
 	}
 	for name := range was {
-		names = append(names, "--"+name)
+		names = append(names, "--"+cmp.Or(at.aliases[name], name))
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "-digest") })
 	if len(names) == 0 {
 		return ""
 	}
 	slices.Sort(names)
-	return " (" + strings.Join(names, ", ") + ")"
+	return " (" + strings.Join(slices.Compact(names), ", ") + ")"
 }
 
 // named returns the names of the files that mark a folder as a job's.
@@ -191,7 +209,7 @@ func (k jobKind) begun(folder string) (bool, error) {
 		return false, nil
 	}
 	if errors.Is(err, syscall.ENOTDIR) {
-		return false, usagef("--out: %s is a file; give a folder", folder)
+		return false, fault.BadSetting("out", "%s is a file; give a folder", folder)
 	}
 	names := map[string]bool{}
 	for _, e := range entries {
@@ -208,10 +226,10 @@ func (k jobKind) begun(folder string) (bool, error) {
 // the files of a model that it reads.
 func (k jobKind) checkOut(folder string, models []string) error {
 	if other, err := kindAt(folder); err == nil && other != k {
-		return usagef("--out: %s holds a %s; take another folder", folder, other.name)
+		return fault.BadSetting("out", "%s holds a %s; take another folder", folder, other.name)
 	}
 	if model := durable.Covers(folder, models...); model != "" {
-		return usagef("--out: %s holds the model %s; take another folder", folder, model)
+		return fault.BadSetting("out", "%s holds the model %s; take another folder", folder, model)
 	}
 	var old []string
 	_, err := jobs.ReadID(folder)
@@ -219,27 +237,7 @@ func (k jobKind) checkOut(folder string, models []string) error {
 		old = k.named()
 	}
 	if err := durable.Free(folder, old, k.names.Names(jobdir.Replaced)...); err != nil {
-		return usagef("--out: %w; take another folder", err)
+		return fault.BadSetting("out", "%w; take another folder", err)
 	}
 	return nil
-}
-
-// locateResumed reads the id from the folder of an earlier job. The flag set of holds the job's
-// flags; the user may give only the ones listed in but.
-func (s *session) locateResumed(k jobKind, flags, of *pflag.FlagSet, out string, but ...string) (jobLocation, error) {
-	var bad []string
-	flags.Visit(func(f *pflag.Flag) {
-		if of.Lookup(f.Name) != nil && !slices.Contains(but, f.Name) || f.Name == "file" {
-			bad = append(bad, "--"+f.Name)
-		}
-	})
-	if len(bad) > 0 {
-		return jobLocation{}, usagef("--resume --out takes the job from the folder; leave out %s", strings.Join(bad, ", "))
-	}
-	folder, err := s.findKind(out, k)
-	if err != nil {
-		return jobLocation{}, err
-	}
-	id, err := jobs.ReadID(folder)
-	return jobLocation{id: id, folder: folder, exists: true}, err
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/price"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/model"
 )
@@ -42,11 +43,11 @@ func (s *session) memory(ctx context.Context, ck *model.Checkpoint, o memoryOpti
 	}
 	n, err := jobs.ParseContext(o.context)
 	if err != nil {
-		return nil, usagef("--context: %w", err)
+		return nil, fault.BadSetting("context", "%w", err)
 	}
 	r := &memoryReport{Cache: jobs.Cache{Context: n, Keys: o.keys, Values: o.values, Batch: o.batch}}
 	if r.Memory, err = price.MemoryAt(ck, &r.Cache); err != nil {
-		return nil, usageError{err}
+		return nil, fault.AsUsage(err)
 	}
 	r.Total = r.Memory.Total()
 	if !o.measure {

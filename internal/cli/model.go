@@ -10,6 +10,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/evalworker/score"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -37,13 +38,13 @@ the first, which is far better than to choose by weights alone.`,
 		Args: exactArgs(1, "a model"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if in.Text == "" && args[0] != jobs.Builtin {
-				return usagef("--text: no text given")
+				return fault.BadSetting("text", "no text given")
 			}
 			if in.Out == "" {
-				return usagef("--out: no folder given")
+				return fault.BadSetting("out", "no folder given")
 			}
 			if in.SeqLen < 2 {
-				return usagef("--seq-len: %d, want at least 2 tokens", in.SeqLen)
+				return fault.BadSetting("seq-len", "%d, want at least 2 tokens", in.SeqLen)
 			}
 			in.Model = args[0]
 			return s.sort(cmd.Context(), in)
@@ -75,7 +76,7 @@ func (s *session) sort(ctx context.Context, in evalworker.SortInput) (err error)
 
 func (s *session) modelTokens(ctx context.Context, ref, text string) error {
 	if text == "" {
-		return usagef("--text: no text given")
+		return fault.BadSetting("text", "no text given")
 	}
 	ck, err := s.openAny(ctx, ref)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -47,10 +48,10 @@ func (s *session) modelInfoCommand() *cobra.Command {
 		Use: "info MODEL", Short: "Describe a model, and the memory that it takes", Args: exactArgs(1, "a model"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.context == "" && anyChanged(cmd.Flags(), "cache-keys", "cache-values", "ubatch-size", "measure") {
-				return usagef("--context: none is given, and memory depends on it")
+				return fault.BadSetting("context", "none is given, and memory depends on it")
 			}
 			if o.batch < 1 {
-				return usagef("--ubatch-size: %d, want at least 1", o.batch)
+				return fault.BadSetting("ubatch-size", "%d, want at least 1", o.batch)
 			}
 			if o.batch == usualBatch { // which needs no flag
 				o.batch = 0

@@ -14,7 +14,7 @@ import (
 
 func (s *session) nasCommand() *cobra.Command {
 	var job jobs.Subnets
-	var rf runFlags
+	var sf startFlags
 	cmd := &cobra.Command{
 		Use:   "nas [MODEL]",
 		Short: "Find the best subnetworks of a model, in depth and width, for every size",
@@ -38,20 +38,25 @@ is the current step. Every flag can also be a key of a YAML file given with -f.`
   paretopress nas --resume --out subnets
   paretopress export subnets/quantized best --out small.gguf`,
 		Args: modelArgument,
-		RunE: func(cmd *cobra.Command, _ []string) error { return s.nas(cmd.Context(), cmd.Flags(), rf) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			r, err := requestOf[jobs.Subnets](cmd.Flags(), sf)
+			if err != nil {
+				return err
+			}
+			return s.nas(cmd.Context(), r, sf.ports)
+		},
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
 	subnetsFlags(f, &job)
-	f.StringVarP(&rf.file, "file", "f", "", "YAML file with the job")
-	f.StringVar(&rf.out, "out", "", "folder for all steps (default: runs/ID in the data folder)")
-	f.BoolVar(&rf.resume, "resume", false, "resume the job in --out, or the same job as before")
-	f.BoolVar(&rf.dry, "dry-run", false, "only print the job and what its steps take")
+	f.StringVarP(&sf.file, "file", "f", "", "YAML file with the job")
+	f.StringVar(&sf.out, "out", "", "folder for all steps (default: runs/ID in the data folder)")
+	f.BoolVar(&sf.resume, "resume", false, "resume the job in --out, or the same job as before")
+	f.BoolVar(&sf.dry, "dry-run", false, "only print the job and what its steps take")
 	s.cache.flag(f)
 	s.storeFlag(f)
 	s.teamFlags(f)
-	f.IntVar(&rf.port, "port", 0, "port of the embedded server (0: a free one)")
-	f.IntVar(&rf.uiPort, "ui-port", 0, "port of the embedded UI (0: a free one)")
+	sf.portFlags(f)
 	return cmd
 }
 
@@ -81,16 +86,16 @@ func subnetsFlags(f *pflag.FlagSet, j *jobs.Subnets) {
 }
 
 // nas starts or resumes a search for subnetworks and prints its fronts.
-func (s *session) nas(ctx context.Context, flags *pflag.FlagSet, rf runFlags) error {
-	p, err := s.planSubnets(ctx, flags, rf)
+func (s *session) nas(ctx context.Context, r request[jobs.Subnets], on ports) error {
+	p, err := s.planSubnets(ctx, r)
 	if err != nil {
 		return err
 	}
-	if rf.dry {
+	if r.dry {
 		return s.dryRunSubnets(ctx, p)
 	}
-	if p.exists && !rf.resume {
-		if left, err := p.left(); err != nil {
+	if p.exists && !r.resume {
+		if left, err := stepLeft(p.folder, p.job); err != nil {
 			return err
 		} else if left == "" {
 			s.say("this job was done before; its fronts are below (--seed N searches again)")
@@ -105,7 +110,7 @@ func (s *session) nas(ctx context.Context, flags *pflag.FlagSet, rf runFlags) er
 	if err := s.openStore(ctx, p.folder); err != nil {
 		return err
 	}
-	return s.execute(ctx, rf, subnetsKind, p.jobLocation, 1, jobSteps{
+	return s.execute(ctx, order{kind: subnetsKind, at: p.jobLocation, workers: 1, resume: r.resume, ports: on}, jobSteps{
 		write: func() error { return p.job.Write(p.folder) },
 		start: func(b *backend) (err error) {
 			in := payload.SubnetsInput{Folder: p.folder, ID: p.id, Model: p.job.ModelName(), Seed: p.job.Seed, Attributes: s.attributes(ctx, b)}

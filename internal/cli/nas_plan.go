@@ -5,26 +5,29 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/evalworker/training"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/search"
 )
 
 // subnetsPlan is a search for subnetworks that is about to be started or resumed.
-type subnetsPlan struct {
-	jobLocation
-	job jobs.Subnets
-}
+type subnetsPlan = planOf[jobs.Subnets]
 
-// left returns the name of the first step that is not done, or "" if all are.
-func (p subnetsPlan) left() (string, error) {
-	for _, step := range p.job.Plan(p.folder) {
+var subnetsShape = shape[jobs.Subnets]{kind: subnetsKind, read: jobs.ReadSubnets, key: func(j jobs.Subnets) ([]byte, error) {
+	j.Bank = ""
+	return yaml.Marshal(j)
+}}
+
+// stepLeft returns the name of the first step of a search for subnetworks that is not done, or ""
+// if all are.
+func stepLeft(folder string, job jobs.Subnets) (string, error) {
+	for _, step := range job.Plan(folder) {
 		if done, err := evalworker.StepDone(step); err != nil || !done {
 			return step.Name, err
 		}
@@ -33,48 +36,20 @@ func (p subnetsPlan) left() (string, error) {
 }
 
 // planSubnets derives the job's id and folder from the job and checks what the folder holds.
-func (s *session) planSubnets(ctx context.Context, flags *pflag.FlagSet, rf runFlags) (subnetsPlan, error) {
-	if rf.resume && rf.out != "" {
-		of := pflag.NewFlagSet("job", pflag.ContinueOnError)
-		subnetsFlags(of, &jobs.Subnets{})
-		at, err := s.locateResumed(subnetsKind, flags, of, rf.out)
-		p := subnetsPlan{jobLocation: at}
-		if err == nil {
-			p.job, err = jobs.ReadSubnets(p.folder)
-		}
-		return p, err
+func (s *session) planSubnets(ctx context.Context, r request[jobs.Subnets]) (subnetsPlan, error) {
+	if r.resume && r.out != "" {
+		return subnetsShape.begun(s, r)
 	}
-	job, err := s.buildSubnets(ctx, flags, rf.file)
+	job, err := s.buildSubnets(ctx, r)
 	if err != nil {
 		return subnetsPlan{}, err
 	}
-	key, err := subnetsKey(job)
-	if err != nil {
-		return subnetsPlan{}, err
-	}
-	at, err := s.locate(subnetsKind, job.Name, key, rf, func(folder string) ([]byte, error) {
-		old, err := jobs.ReadSubnets(folder)
-		if err != nil {
-			return nil, err
-		}
-		return subnetsKey(old)
-	}, job.Model)
-	return subnetsPlan{at, job}, err
-}
-
-// subnetsKey returns the job without the settings that do not affect the result, so that equal work
-// has equal ids.
-func subnetsKey(j jobs.Subnets) ([]byte, error) {
-	j.Bank = ""
-	return yaml.Marshal(j)
+	return subnetsShape.place(s, job.Name, job, r.where, job.Model)
 }
 
 // buildSubnets builds the job of nas as buildJob does for a run.
-func (s *session) buildSubnets(ctx context.Context, flags *pflag.FlagSet, file string) (jobs.Subnets, error) {
-	job, err := readJob(flags, file, subnetsFlags)
-	if err == nil {
-		err = expandJob(s, &job, subnetsFlags)
-	}
+func (s *session) buildSubnets(ctx context.Context, r request[jobs.Subnets]) (jobs.Subnets, error) {
+	job, err := r.checked(s.home())
 	if err != nil {
 		return job, err
 	}
@@ -85,16 +60,16 @@ func (s *session) buildSubnets(ctx context.Context, flags *pflag.FlagSet, file s
 	known := job
 	known.Size = cmp.Or(job.Size, "1GB") // the default needs the model
 	if err := known.Validate(); err != nil {
-		return job, usageError{err}
+		return job, fault.AsUsage(err)
 	}
 	for _, step := range known.Plan("/") {
 		if step.Training != nil {
 			if err := training.Validate(*step.Training); err != nil {
-				return job, usageError{err}
+				return job, fault.AsUsage(err)
 			}
 		}
 	}
-	if err := absolutePaths(pathFlag{"--model", &job.Model, true}, pathFlag{"--text", &job.Text, true}, pathFlag{"--bank", &job.Bank, false}); err != nil {
+	if err := absolutePaths(pathFlag{"model", &job.Model, true}, pathFlag{"text", &job.Text, true}, pathFlag{"bank", &job.Bank, false}); err != nil {
 		return job, err
 	}
 	if err := s.fetchModels(ctx, &job.Model); err != nil {
@@ -129,14 +104,14 @@ func (s *session) setSubnetSize(ctx context.Context, job *jobs.Subnets) error {
 	job.SetSize(whole)
 	size, err := search.ParseSize(job.Size)
 	if err != nil {
-		return usagef("--size: %w", err)
+		return fault.BadSetting("size", "%w", err)
 	}
 	var blocks int64 // their bytes
 	for _, m := range ck.Config().Modules() {
 		blocks += level.DenseBytes * int64(m.Rows) * int64(m.Cols)
 	}
 	if least := whole - int64((1-job.Smallest)*float64(blocks)); size < least {
-		return usagef("--size: %s is less than the smallest subnetwork that is trained, %s (--smallest %v)", job.Size, megabytes(least), job.Smallest)
+		return fault.BadSetting("size", "%s is less than the smallest subnetwork that is trained, %s (--smallest %v)", job.Size, megabytes(least), job.Smallest)
 	}
 	return nil
 }

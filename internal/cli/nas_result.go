@@ -63,7 +63,7 @@ func (s *session) printSubnets(p subnetsPlan, b *backend, took time.Duration) er
 	fmt.Fprintf(s.Stdout, "\nfolder  %s\n", p.folder)
 	s.printURL(b, r.UI)
 	fmt.Fprintln(s.Stdout, "\nnext")
-	left, err := p.left()
+	left, err := stepLeft(p.folder, p.job)
 	if err != nil {
 		return err
 	}

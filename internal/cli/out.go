@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/search"
 )
 
@@ -33,9 +34,9 @@ func writeReport(flag, path string, data []byte) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		return usagef("%s: %w", flag, err)
+		return fault.Usage("%s: %w", flag, err)
 	case len(old) > 0 && !replaces(data, old):
-		return usagef("%s: %s is not a file that this command wrote: take another name, or remove it first", flag, path)
+		return fault.Usage("%s: %s is not a file that this command wrote: take another name, or remove it first", flag, path)
 	}
 	return durable.Write(path, data)
 }

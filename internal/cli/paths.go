@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/fault"
 )
 
 // pathFlags are the names of all flags, and so keys of job files, whose values are paths.
@@ -33,38 +33,36 @@ func (s *session) home() string {
 // it in --out ~/x, but neither in --out=~/x nor in a job file.
 func (s *session) expandHome(flags *pflag.FlagSet) (err error) {
 	flags.VisitAll(func(f *pflag.Flag) {
-		value := f.Value.String()
-		if err != nil || !strings.Contains(value, "~") || !slices.Contains(pathFlags, f.Name) {
-			return
-		}
-		paths := []string{value}
-		if slices.Contains(listFlags, f.Name) {
-			paths = strings.Split(value, ",")
-		}
-		for i, path := range paths {
-			rest, ok := strings.CutPrefix(strings.TrimSpace(path), "~")
-			if !ok || rest != "" && !strings.HasPrefix(filepath.ToSlash(rest), "/") {
-				continue
+		if value := f.Value.String(); err == nil && strings.Contains(value, "~") && slices.Contains(pathFlags, f.Name) {
+			if value, err = atHome(f.Name, value, s.home()); err == nil {
+				err = fault.AsUsage(f.Value.Set(value))
 			}
-			if s.home() == "" {
-				err = usagef("--%s: %s: HOME is not set", f.Name, path)
-				return
-			}
-			paths[i] = s.home() + rest
-		}
-		if set := f.Value.Set(strings.Join(paths, ",")); set != nil {
-			err = usagef("--%s: %w", f.Name, set)
 		}
 	})
 	return err
 }
 
-// expandJob replaces ~ at the beginning of a job's paths by the home folder. bind adds the job's
-// flags to a flag set.
-func expandJob[T jobs.Run | jobs.Training | jobs.Subnets](s *session, job *T, bind func(*pflag.FlagSet, *T)) error {
-	flags := pflag.NewFlagSet("job", pflag.ContinueOnError)
-	bind(flags, job)
-	return s.expandHome(flags)
+// atHome returns the value of a setting with ~ at the beginning of its paths, if it has any,
+// replaced by the home folder.
+func atHome(key, value, home string) (string, error) {
+	if !slices.Contains(pathFlags, key) {
+		return value, nil
+	}
+	paths := []string{value}
+	if slices.Contains(listFlags, key) {
+		paths = strings.Split(value, ",")
+	}
+	for i, path := range paths {
+		rest, ok := strings.CutPrefix(strings.TrimSpace(path), "~")
+		if !ok || rest != "" && !strings.HasPrefix(filepath.ToSlash(rest), "/") {
+			continue
+		}
+		if home == "" {
+			return value, fault.BadSetting(key, "%s: HOME is not set", path)
+		}
+		paths[i] = home + rest
+	}
+	return strings.Join(paths, ","), nil
 }
 
 // locateData makes the path of the data folder absolute: jobs and banks know each other by theirs.
@@ -112,7 +110,7 @@ func (s *session) explainData(err error) error {
 // current one instead.
 func (s *session) needData() error {
 	if s.data == "" {
-		return usagef("there is no data folder, since HOME is not set: name one with --data or PARETOPRESS_DATA")
+		return fault.Usage("there is no data folder, since HOME is not set: name one with --data or PARETOPRESS_DATA")
 	}
 	return nil
 }

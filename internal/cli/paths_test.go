@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/paretopress/paretopress/internal/jobs"
 )
 
 // TestHomeInPaths gives paths that begin with ~ as values of flags, where no shell expands them,
@@ -35,7 +37,11 @@ func TestHomeInPaths(t *testing.T) {
 	if err := flags.Parse([]string{"--held-out-text=~/a.txt,~/a.txt"}); err != nil {
 		t.Fatal(err)
 	}
-	job, err := s.buildJob(t.Context(), flags, runFlags{file: file})
+	r, err := requestOf[jobs.Run](flags, startFlags{file: file})
+	if err != nil {
+		t.Fatal(err)
+	}
+	job, err := s.buildJob(t.Context(), runRequest{request: r})
 	if err != nil || job.Text != text || job.HeldOutText != text+","+text || job.Bank != filepath.Join(home, "banks") {
 		t.Errorf("%+v, %v", job, err)
 	}

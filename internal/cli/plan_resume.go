@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/paretopress/paretopress/evalworker/inputs"
@@ -20,27 +19,21 @@ import (
 // limitFlags are the flags of a job that may be others when it is resumed.
 var limitFlags = []string{"budget", "time", "workers"}
 
-// planGiven is planRun, but --resume begins a job that is named and has not begun: so one command
+// planGiven is planNamed, but --resume begins a job that is named and has not begun: so one command
 // does for every night.
-func (s *session) planGiven(ctx context.Context, flags *pflag.FlagSet, rf *runFlags) (plan, error) {
-	named := namesJob(flags)
-	if rf.resume && rf.out != "" {
-		if !named || s.hasBegun(rf.out) {
-			return s.planResume(ctx, flags, rf.file, rf.out)
+func (s *session) planGiven(ctx context.Context, r runRequest) (plan, error) {
+	if r.resume && r.out != "" {
+		if !r.namesJob() || s.hasBegun(r.out) {
+			return s.planResume(ctx, r.request)
 		}
-		rf.resume = false
+		r.resume = false
 	}
-	p, err := s.planRun(ctx, flags, *rf)
-	if !rf.resume || !named || !errors.Is(err, errNothingToResume) {
+	p, err := s.planNamed(ctx, r)
+	if !r.resume || !r.namesJob() || !errors.Is(err, errNothingToResume) {
 		return p, err
 	}
-	rf.resume = false
-	return s.planRun(ctx, flags, *rf)
-}
-
-// namesJob reports whether the flags of run say which job is meant.
-func namesJob(flags *pflag.FlagSet) bool {
-	return anyChanged(flags, "model", "file", "text", "held-out-text", "task", "size", "bpw", "target", "write")
+	r.resume = false
+	return s.planNamed(ctx, r)
 }
 
 // hasBegun reports whether a folder, or an id, names a run that has begun.
@@ -94,40 +87,16 @@ func (s *session) findAlike(ctx context.Context, job jobs.Run) (string, error) {
 	return "", nil
 }
 
-// pick returns the flags of a job of which only the named ones are given, as they are in flags.
-func pick(flags *pflag.FlagSet, names ...string) (*pflag.FlagSet, error) {
-	some := pflag.NewFlagSet("job", pflag.ContinueOnError)
-	jobFlags(some, &jobs.Run{})
-	for _, name := range names {
-		if !flags.Changed(name) {
-			continue
-		}
-		if err := some.Set(name, flags.Lookup(name).Value.String()); err != nil {
-			return nil, usageError{err}
-		}
-	}
-	return some, nil
-}
-
 // planResume reads everything from the folder of an earlier run, except the budget, the time and
 // the number of workers, which may be given again. Other settings, on the command line or in a
 // job's file, must match the run's.
-func (s *session) planResume(ctx context.Context, flags *pflag.FlagSet, file, out string) (p plan, err error) {
-	p.exists = true
-	if p.folder, err = s.findKind(out, runKind); err != nil {
+func (s *session) planResume(ctx context.Context, r request[jobs.Run]) (p plan, err error) {
+	p.resume = true
+	if p.planOf, err = (shape[jobs.Run]{kind: runKind, read: jobs.ReadRun}).find(s, r.out); err != nil {
 		return p, err
 	}
-	if p.id, err = jobs.ReadID(p.folder); err != nil {
-		return p, err
-	}
-	if p.job, err = jobs.ReadRun(p.folder); err != nil {
-		return p, err
-	}
-	given, keys, err := readGiven(flags, file, jobFlags)
-	if err != nil {
-		return p, err
-	}
-	if err := s.sameJob(ctx, &p, given, keys); err != nil {
+	given, keys := r.job, r.given
+	if err := s.sameJob(ctx, &p, r); err != nil {
 		return p, err
 	}
 	if p.job, err = p.job.Limited(p.folder); err != nil {
@@ -145,19 +114,18 @@ func (s *session) planResume(ctx context.Context, flags *pflag.FlagSet, file, ou
 	}
 	p.relimited = p.job.Budget != was.Budget || p.job.Time != was.Time
 	if err := p.job.Named(p.folder).Validate(); err != nil {
-		return p, usageError{err}
+		return p, fault.AsUsage(err)
 	}
 	return p, inputs.CheckInputs(p.folder, p.job.Named(p.folder))
 }
 
-// sameJob returns an error that names the settings, of those with the given keys, that are others
-// than the run was begun with. Its models may have moved.
-func (s *session) sameJob(ctx context.Context, p *plan, given jobs.Run, keys []string) error {
-	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return slices.Contains(limitFlags, key) })
-	if err := checkZeros(given, keys, jobFlags); err != nil {
-		return err
-	}
-	if err := expandJob(s, &given, jobFlags); err != nil {
+// sameJob returns an error that names the given settings that are others than the run was begun
+// with. Its models may have moved.
+func (s *session) sameJob(ctx context.Context, p *plan, r request[jobs.Run]) error {
+	keys := slices.DeleteFunc(slices.Clone(r.given), func(key string) bool { return slices.Contains(limitFlags, key) })
+	r.given = keys
+	given, err := r.checked(s.home())
+	if err != nil {
 		return err
 	}
 	given.SetDefaults()
@@ -174,7 +142,7 @@ func (s *session) sameJob(ctx context.Context, p *plan, given jobs.Run, keys []s
 	} else if t, err := namedDevice(given.Device); err == nil {
 		given.Device = t.Line()
 	}
-	others, err := differences(p.job.Named(p.folder), given, keys)
+	others, err := differences(p.job.Named(p.folder), given, keys, r.where)
 	if err != nil || len(others) == 0 {
 		return err
 	}
@@ -182,11 +150,11 @@ func (s *session) sameJob(ctx context.Context, p *plan, given jobs.Run, keys []s
 	if slices.Contains(keys, "refine") && p.job.Refines() {
 		hint = "; --time refines it on more text"
 	}
-	return usagef("--resume: the run in %s has %s; continue it without what differs, or take another folder%s", p.folder, strings.Join(others, ", "), hint)
+	return fault.BadSetting("resume", "the run in %s has %s; continue it without what differs, or take another folder%s", p.folder, strings.Join(others, ", "), hint)
 }
 
 // differences names the settings with the given keys that are not the same in two jobs.
-func differences(was, now jobs.Run, keys []string) (others []string, err error) {
+func differences(was, now jobs.Run, keys []string, at where) (others []string, err error) {
 	now.Model, now.Teacher = pinnedAs(was.Model, now.Model), pinnedAs(was.Teacher, now.Teacher)
 	var values [2]map[string]any
 	for i, job := range []jobs.Run{was, now} {
@@ -208,7 +176,9 @@ func differences(was, now jobs.Run, keys []string) (others []string, err error) 
 		if a, b := values[0][key], values[1][key]; key == "device" && was.OnDevice() && a != b { // a long line
 			others = append(others, "other times than those of --device")
 		} else if !reflect.DeepEqual(a, b) {
-			others = append(others, fmt.Sprintf("--%s %s, not %s", key, text(a), text(b)))
+			name, has := at.alias(key, text(a))
+			_, asked := at.alias(key, text(b))
+			others = append(others, fmt.Sprintf("--%s %s, not %s", name, has, asked))
 		}
 	}
 	return others, nil

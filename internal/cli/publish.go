@@ -15,6 +15,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/collection"
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/objective"
@@ -40,6 +41,7 @@ const (
 
 func (s *session) publishCommand() *cobra.Command {
 	var pf publishFlags
+	ofRun := slices.Concat([]string{"model"}, recipeFlags, searchFlags, []string{"workers", "bank"})
 	cmd := &cobra.Command{
 		Use:   "publish (MODEL --out FOLDER | --stale [FOLDER...])",
 		Short: "Write a model in several sizes with a README, ready for the Hugging Face hub",
@@ -64,7 +66,8 @@ there was nothing new. --stale ends with 0 if it lists a collection, and with 4 
 				return err
 			}
 			if !pf.stale {
-				return (&publication{session: s, publishFlags: pf, flags: cmd.Flags()}).publish(cmd.Context())
+				settings := settingsOf(cmd.Flags(), func(key string) bool { return slices.Contains(ofRun, key) })
+				return (&publication{session: s, publishFlags: pf, gave: cmd.Flags().Changed, settings: settings}).publish(cmd.Context())
 			}
 			if err := only(cmd, "makes nothing", []string{"stale"}); err != nil {
 				return err
@@ -99,7 +102,7 @@ there was nothing new. --stale ends with 0 if it lists a collection, and with 4 
 	all.Lookup("time").Usage = "time to make the first files better in, such as 8h, by refining them and, where that pays, by a search (default: none)"
 	all.Lookup("refine").Usage = "tokens to refine each file on, such as 64k, or auto (default: none, or auto with --time or --budget)"
 	all.Lookup("budget").Usage = "tokens that such a search may evaluate candidates on, such as 2M (default: no search)"
-	for _, name := range slices.Concat([]string{"model"}, recipeFlags, searchFlags, []string{"workers", "bank"}) {
+	for _, name := range ofRun {
 		f.AddFlag(all.Lookup(name))
 	}
 	s.cache.flag(f)
@@ -113,7 +116,9 @@ there was nothing new. --stale ends with 0 if it lists a collection, and with 4 
 type publication struct {
 	*session
 	publishFlags
-	flags *pflag.FlagSet
+	gave     func(flag string) bool
+	settings []setting         // of the runs
+	recipe   request[jobs.Run] // the same, read
 
 	c       *collection.Collection
 	wanted  []string // sizes
@@ -145,10 +150,10 @@ func (p *publication) publish(ctx context.Context) (err error) {
 	}
 	folder, err := filepath.Abs(p.out)
 	if err != nil {
-		return usagef("--out: %w", err)
+		return fault.BadSetting("out", "%w", err)
 	}
 	if liesIn(p.data, folder) {
-		return usagef("--out: %s holds the data folder, and is only for what is published: take another folder", p.out)
+		return fault.BadSetting("out", "%s holds the data folder, and is only for what is published: take another folder", p.out)
 	}
 	unlock, err := p.collections().Lock(folder)
 	if errors.Is(err, durable.ErrLocked) {
@@ -258,7 +263,7 @@ func (p *publication) destination(ctx context.Context) (*hub.Destination, error)
 	}
 	repo, err := hub.ParseRepo(p.upload)
 	if err != nil {
-		return nil, usagef("--upload: %w", err)
+		return nil, fault.BadSetting("upload", "%w", err)
 	}
 	if err := p.checkCardEarly(ctx); err != nil {
 		return nil, err
@@ -278,7 +283,7 @@ func (p *publication) destination(ctx context.Context) (*hub.Destination, error)
 	}
 	other := slices.IndexFunc(to.Files, func(name string) bool { return !strings.HasPrefix(name, ".") })
 	if other >= 0 && !slices.Contains(to.Files, collection.ManifestFile) && !p.force {
-		return nil, usagef("--upload: %s has files that publish did not put there, such as %s: take another name, or --force to replace its README and files of the same names", repo.Repo(), to.Files[other])
+		return nil, fault.BadSetting("upload", "%s has files that publish did not put there, such as %s: take another name, or --force to replace its README and files of the same names", repo.Repo(), to.Files[other])
 	}
 	p.c.Repo, p.c.Private = repo.Repo(), to.Private
 	if to.Private {

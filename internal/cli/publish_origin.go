@@ -14,6 +14,7 @@ import (
 
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/collection"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -25,7 +26,7 @@ func (p *publication) checkLicense() error {
 	if p.license != "" {
 		names, ok := export.HubLicenses(p.license)
 		if !ok || len(names) == 0 {
-			return usagef("--license: the hub has no name for %q: give one of https://huggingface.co/docs/hub/repositories-licenses, such as apache-2.0, "+
+			return fault.BadSetting("license", "the hub has no name for %q: give one of https://huggingface.co/docs/hub/repositories-licenses, such as apache-2.0, "+
 				"or --license other with --license-name and --license-link", p.license)
 		}
 		p.license = strings.Join(names, ",")
@@ -34,17 +35,17 @@ func (p *publication) checkLicense() error {
 	for _, path := range p.licenseFiles {
 		data, err := os.ReadFile(path)
 		if err != nil {
-			return usagef("--license-file: %w", err)
+			return fault.BadSetting("license-file", "%w", err)
 		}
 		name := collection.LicenceName(filepath.Base(path))
 		if _, taken := p.licenseTexts[name]; taken {
-			return usagef("--license-file: two files would be published as %s: name them like LICENSE-MODEL and NOTICE", name)
+			return fault.BadSetting("license-file", "two files would be published as %s: name them like LICENSE-MODEL and NOTICE", name)
 		}
 		p.licenseTexts[name] = data
 	}
 	isFile := collection.LicenceName(p.licenseLink) == p.licenseLink
 	if u, err := url.Parse(p.licenseLink); p.licenseLink != "" && !isFile && (err != nil || u.Scheme != "https" || u.Host == "" || strings.Contains(p.licenseLink, " ")) {
-		return usagef("--license-link: %q is neither an https address nor the name of a licence file, such as LICENSE", p.licenseLink)
+		return fault.BadSetting("license-link", "%q is neither an https address nor the name of a licence file, such as LICENSE", p.licenseLink)
 	}
 	return nil
 }
@@ -72,7 +73,7 @@ func (p *publication) checkCard(ctx context.Context, o export.Origin) error {
 	}
 	err := p.hub().CheckCard(ctx, head)
 	if errors.Is(err, hub.ErrPermanent) {
-		return usagef("--upload: the commit would be refused: %w; --license, --license-name, --license-link and --base-model replace what the model says", err)
+		return fault.BadSetting("upload", "the commit would be refused: %w; --license, --license-name, --license-link and --base-model replace what the model says", err)
 	}
 	if err != nil {
 		return fmt.Errorf("--upload: %w", err)

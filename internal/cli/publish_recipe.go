@@ -10,12 +10,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/pflag"
-
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/collection"
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/model"
@@ -33,37 +32,40 @@ const leastSplit = 10_000
 
 // checkFlags checks what needs neither the folder nor the model.
 func (p *publication) checkFlags() (err error) {
+	if p.recipe, err = newRequest[jobs.Run](jobFile{}, p.settings, nil); err != nil {
+		return err
+	}
 	switch {
 	case p.value("model") == "":
-		return usagef("publish takes a model, as in: paretopress publish hf:owner/name --out name-GGUF")
+		return fault.Usage("publish takes a model, as in: paretopress publish hf:owner/name --out name-GGUF")
 	case p.out == "":
-		return usagef("--out: give the folder for the collection")
-	case p.flags.Changed("upload") && p.upload == "":
-		return usagef("--upload: it is empty; want owner/name")
+		return fault.BadSetting("out", "give the folder for the collection")
+	case p.gave("upload") && p.upload == "":
+		return fault.BadSetting("upload", "it is empty; want owner/name")
 	case p.private && p.upload == "":
-		return usagef("--private is about the repository of --upload, and none is given")
+		return fault.Usage("--private is about the repository of --upload, and none is given")
 	case p.public && p.upload == "":
-		return usagef("--public is about the repository of --upload, and none is given")
+		return fault.Usage("--public is about the repository of --upload, and none is given")
 	case p.public && p.private:
-		return usagef("--public and --private contradict each other: give one")
+		return fault.Usage("--public and --private contradict each other: give one")
 	case p.maxWindows < 1:
-		return usagef("--max-seqs: %d, want at least 1 window", p.maxWindows)
+		return fault.BadSetting("max-seqs", "%d, want at least 1 window", p.maxWindows)
 	}
-	if p.flags.Changed("sizes") {
+	if p.gave("sizes") {
 		if p.wanted, err = collection.ParseSizes(p.sizes); err != nil {
-			return usagef("--sizes: %w", err)
+			return fault.BadSetting("sizes", "%w", err)
 		}
 	}
-	if err := collection.Pattern(p.pattern).Check(); err != nil && p.flags.Changed("pattern") {
-		return usagef("--pattern: %w", err)
+	if err := collection.Pattern(p.pattern).Check(); err != nil && p.gave("pattern") {
+		return fault.BadSetting("pattern", "%w", err)
 	}
-	if _, err := jobs.ParseContext(p.context); err != nil && p.flags.Changed("context") {
-		return usagef("--context: %w", err)
+	if _, err := jobs.ParseContext(p.context); err != nil && p.gave("context") {
+		return fault.BadSetting("context", "%w", err)
 	}
 	if p.baseModel != "" {
 		repo, err := hub.ParseRepo(hub.Find(p.baseModel))
 		if err != nil {
-			return usagef("--base-model: %w", err)
+			return fault.BadSetting("base-model", "%w", err)
 		}
 		p.baseModel = repo.Repo()
 	}
@@ -76,31 +78,27 @@ func (p *publication) checkFlags() (err error) {
 			p.projector, err = collection.ParseProjector(data)
 		}
 		if err != nil {
-			return usagef("--mmproj: %w", err)
+			return fault.BadSetting("mmproj", "%w", err)
 		}
 	}
-	job, err := readJob(p.flags, "", jobFlags)
+	job, err := p.recipe.checked(p.home())
 	if err != nil {
 		return err
 	}
-	job.Deployable, job.Context = jobs.DeployableGGUF, "" // run's --context is another flag
+	job.Deployable = jobs.DeployableGGUF
 	job.SetNew(p.fastByDefault())
 	if err := job.Validate(); err != nil {
-		return usageError{err}
+		return fault.AsUsage(err)
 	}
 	return absoluteJob(&job, true)
 }
 
 // value returns the value of a flag as a command line has it, "" unless it was given.
 func (p *publication) value(name string) string {
-	f := p.flags.Lookup(name)
-	if !f.Changed {
-		return ""
+	if at := slices.IndexFunc(p.settings, func(s setting) bool { return s.key == name }); at >= 0 {
+		return p.settings[at].value
 	}
-	if list, ok := f.Value.(pflag.SliceValue); ok {
-		return strings.Join(list.GetSlice(), ",")
-	}
-	return f.Value.String()
+	return ""
 }
 
 // search returns the flags that ask for a search, "" if there is to be none.
@@ -117,7 +115,7 @@ func (p *publication) search() string {
 // openFolder opens the collection, and gives it the part of the recipe that the flags decide.
 func (p *publication) openFolder(folder string) (err error) {
 	if p.c, err = collection.Open(folder); err != nil {
-		return usagef("--out: %w", err)
+		return fault.BadSetting("out", "%w", err)
 	}
 	c, ref, settings := p.c, hub.Find(p.value("model")), map[string]string{}
 	if !hub.IsRef(ref) && ref != jobs.Builtin {
@@ -131,14 +129,14 @@ func (p *publication) openFolder(folder string) (err error) {
 		}
 	}
 	if err := c.Conflict(ref, settings); err != nil && !p.force {
-		return usageError{err}
+		return fault.AsUsage(err)
 	}
 	if p.split != "" || c.Pattern == "" { // only a new collection has no pattern
 		if c.Split, err = jobs.ParseSize(cmp.Or(p.split, defaultSplit)); err != nil {
-			return usagef("--split: %w", err)
+			return fault.BadSetting("split", "%w", err)
 		}
 		if c.Split != 0 && c.Split < leastSplit {
-			return usagef("--split: %s is too small, want a size like 4GB", p.split)
+			return fault.BadSetting("split", "%s is too small, want a size like 4GB", p.split)
 		}
 	}
 	if c.Base.Ref != ref {
@@ -153,7 +151,7 @@ func (p *publication) openFolder(folder string) (err error) {
 		}
 	}
 	if err := c.CheckRoom(0); err != nil {
-		return usagef("--out: %w", err)
+		return fault.BadSetting("out", "%w", err)
 	}
 	return nil
 }
@@ -180,7 +178,7 @@ func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err e
 	if hub.IsRef(base.Ref) {
 		ref, err := hub.Parse(base.Ref)
 		if err != nil {
-			return nil, usageError{err}
+			return nil, fault.AsUsage(err)
 		}
 		m, err := p.download(ctx, ref, false)
 		if err != nil {
@@ -214,12 +212,12 @@ func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err e
 	}
 	for name, data := range p.licenseTexts {
 		if collection.Replaces(p.beside, name, data) {
-			return nil, usagef("--license-file: it would be published as %s, in place of the model's own: name it like LICENSE-TERMS", name)
+			return nil, fault.BadSetting("license-file", "it would be published as %s, in place of the model's own: name it like LICENSE-TERMS", name)
 		}
 	}
 	if p.projector != nil {
 		if err := p.projector.Fits(ck.Config().Hidden); err != nil {
-			return nil, usagef("--mmproj: %w", err)
+			return nil, fault.BadSetting("mmproj", "%w", err)
 		}
 	} else if ck.Pictures() && !slices.ContainsFunc(c.Extras, func(e collection.Extra) bool { return e.Projector }) {
 		p.say("note    the files are for text only: --mmproj adds the model's part for pictures, which convert_hf_to_gguf.py --mmproj writes")
@@ -272,7 +270,7 @@ func (p *publication) setContext(ck *model.Checkpoint) error {
 	}
 	m, err := price.MemoryAt(ck, &cache)
 	if err != nil {
-		return usageError{err}
+		return fault.AsUsage(err)
 	}
 	p.c.Context = collection.Context{Tokens: cache.Context, Bytes: m.Cache + m.Compute, Flags: cache.Flags()}
 	return nil
@@ -294,10 +292,10 @@ func (p *publication) targets(ck *model.Checkpoint, sizes []string) (map[string]
 			return nil, fmt.Errorf("--sizes: %s: %w", size, err)
 		}
 		if bytes >= ck.FileBytes() {
-			return nil, usagef("--sizes: %s is not smaller than the model, which takes %s: leave it out", size, megabytes(ck.FileBytes()))
+			return nil, fault.BadSetting("sizes", "%s is not smaller than the model, which takes %s: leave it out", size, megabytes(ck.FileBytes()))
 		}
 		if p.upload != "" && min(bytes, cmp.Or(p.c.Split, bytes)) > hub.MaxFileBytes {
-			return nil, usagef("--split: %s would be a file of more than 500GB, which the hub refuses: give --split %s", size, defaultSplit)
+			return nil, fault.BadSetting("split", "%s would be a file of more than 500GB, which the hub refuses: give --split %s", size, defaultSplit)
 		}
 		targets[size] = bytes
 	}

@@ -1,26 +1,23 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/spf13/pflag"
+	"time"
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/internal/collection"
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -80,9 +77,9 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 	}
 	p.sayOrigin()
 	folder, err := p.runSizes(ctx, asked)
-	if errors.Is(err, search.ErrUnreachable) {
+	if small := (*fault.SettingError)(nil); errors.Is(err, search.ErrUnreachable) && errors.As(err, &small) {
 		least := slices.MinFunc(batch, func(a, b string) int { return cmp.Compare(targets[a], targets[b]) })
-		return usagef("--sizes: %s is too small for the types that a matrix may have: leave it out, or give smaller --types (%s)", least, strings.TrimPrefix(oneLine(err), "--sizes "))
+		return fault.BadSetting("sizes", "%s is too small for the types that a matrix may have: leave it out, or give smaller --types (%s)", least, oneLine(small.Err))
 	}
 	if err != nil {
 		return err
@@ -121,57 +118,29 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 	return nil
 }
 
-// runSizes starts or resumes the run for some sizes, as the command run does, and returns its
-// folder. asked has each size as that command takes it.
+// runSizes starts or resumes the run for some sizes, and returns its folder. asked has each size as
+// a run takes it.
 func (p *publication) runSizes(ctx context.Context, asked map[string]string) (folder string, err error) {
-	var result bytes.Buffer
-	inner := *p.session
-	inner.Stdout, inner.json, inner.models = &result, true, nil
-	defer inner.closeModels()
-	cmd := inner.runCommand()
-	cmd.SetContext(ctx)
-	values := map[string]string{"size": strings.Join(slices.Compact(slices.Sorted(maps.Values(asked))), ","), "resume": "true"}
-	p.flags.Visit(func(f *pflag.Flag) {
-		if slices.Contains(slices.Concat(recipeFlags, searchFlags, []string{"workers", "bank", "llama", "store"}), f.Name) {
-			values[f.Name] = p.value(f.Name)
-		}
+	quick := p.search() == ""
+	r := runRequest{request: p.recipe, size: strings.Join(slices.Compact(slices.Sorted(maps.Values(asked))), ","), sizeKey: "sizes", files: true}
+	if r.job.Model, r.resume = p.model, true; quick {
+		r.quick = &quick
+	} else if r.job.Budget == 0 && r.job.Time > 0 { // or a run that stopped at its first files would keep its small one
+		r.job.Budget, r.typed = jobs.NoBudget, append(slices.Clip(r.typed), "budget")
+		r.give("budget")
+	}
+	err = p.run(ctx, r, order{again: "the same command goes on from there"}, func(run plan, _ *backend, _ time.Duration) error {
+		result, err := p.withFiles(ctx, run.folder)
+		p.sayNotes(run, result)
+		folder = run.folder
+		return err
 	})
-	values["model"], inner.cache = p.model, p.cache
-	if p.search() == "" {
-		values["quick"] = "true"
-	} else if values["budget"] == "" && values["time"] != "" { // or a run that stopped at its first files would keep its small one
-		values["budget"] = fmt.Sprint(int64(jobs.NoBudget))
-	}
-	for name, value := range values {
-		if err := cmd.Flags().Set(name, value); err != nil {
-			return "", usagef("--%s: %w", name, err)
-		}
-	}
-	if err := cmd.RunE(cmd, nil); err != nil {
-		return "", inPublishWords(err, asked)
-	}
-	var r struct{ Folder string }
-	err = json.Unmarshal(result.Bytes(), &r)
-	return r.Folder, err
-}
-
-var (
-	runSizeFlag   = regexp.MustCompile(`--size\b`)
-	runResumeHint = regexp.MustCompile(`resume with: paretopress run .*`)
-)
-
-// inPublishWords returns the error of a run with the flags and sizes that the user gave to publish.
-func inPublishWords(err error, asked map[string]string) error {
-	text := runResumeHint.ReplaceAllString(runSizeFlag.ReplaceAllString(err.Error(), "--sizes"), "the same command goes on from there")
-	for size, bytes := range asked {
-		text = regexp.MustCompile(`\b`+bytes+`\b`).ReplaceAllString(text, size)
-	}
-	return rewordedError{err, text}
+	return folder, err
 }
 
 // step does a piece of work with a progress bar.
-func (p *publication) step(label string, do func(report payload.Reporter) error) error {
-	bar := p.newProgress()
+func (s *session) step(label string, do func(report payload.Reporter) error) error {
+	bar := s.newProgress()
 	defer bar.close()
 	err := do(func(now payload.Progress) { bar.report(label, now.Unit, now.Done, now.Total, now.Note) })
 	if err == nil {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/paretopress/paretopress/internal/collection"
+	"github.com/paretopress/paretopress/internal/fault"
 )
 
 // listStale lists the collections that are behind their base: of the given folders, or of all that
@@ -52,7 +53,7 @@ func (s *session) collectionsIn(folders []string) (entries []collection.Entry, e
 	}
 	for _, folder := range folders {
 		if _, err := collection.ReadManifest(folder); errors.Is(err, fs.ErrNotExist) {
-			return nil, usagef("--stale: %s has no %s: give folders that publish wrote", folder, collection.ManifestFile)
+			return nil, fault.BadSetting("stale", "%s has no %s: give folders that publish wrote", folder, collection.ManifestFile)
 		}
 		if folder, err = filepath.Abs(folder); err != nil {
 			return nil, err

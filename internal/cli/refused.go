@@ -17,6 +17,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
+
+	"github.com/paretopress/paretopress/internal/fault"
 )
 
 // handshakes notes what happens while a client connects by TLS. gRPC reports the errors as text,
@@ -138,7 +140,7 @@ func checkCertificates(o client.ConnectionOptions) error {
 			continue
 		}
 		if why := validity(c.Leaf); why != "" {
-			return usagef("the client certificate for the Temporal server %s", why)
+			return fault.Usage("the client certificate for the Temporal server %s", why)
 		}
 	}
 	return nil

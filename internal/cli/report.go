@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/paretopress/paretopress/evalworker/results"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/report"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -61,7 +62,7 @@ run measures its own, and drawn with their names.`,
   paretopress report my-run --svg front.svg --csv evaluations.csv`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usagef("%s takes the ids or the folders of runs; see %s --help", cmd.CommandPath(), cmd.CommandPath())
+				return fault.Usage("%s takes the ids or the folders of runs; see %s --help", cmd.CommandPath(), cmd.CommandPath())
 			}
 			return nil
 		},
@@ -82,10 +83,10 @@ run measures its own, and drawn with their names.`,
 func (s *session) report(ctx context.Context, names []string, to reportFiles, quick bool) error {
 	refs := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isModelFile(name) })
 	if names = slices.DeleteFunc(names, isModelFile); len(names) == 0 {
-		return usagef("report draws files beside a run: name one, or compare them by paretopress check FILE… --teacher ORIGINAL")
+		return fault.Usage("report draws files beside a run: name one, or compare them by paretopress check FILE… --teacher ORIGINAL")
 	}
 	if to == (reportFiles{}) && len(names) > 1 {
-		return usagef("--out: several runs need the name of a file")
+		return fault.BadSetting("out", "several runs need the name of a file")
 	}
 	var runs []report.Run
 	var others []report.Model

@@ -9,43 +9,28 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/front"
-	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/internal/durable"
-	"github.com/paretopress/paretopress/internal/hub"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
-// runFlags are the flags of run that are not part of the job.
-type runFlags struct {
-	file   string
-	out    string
-	named  string // path for the GGUF file, if --out is one; out is then empty or the run's folder
-	resume bool
-	dry    bool
-	files  bool // it ends with files for llama.cpp unless something else is asked of it
-	quick  bool // end with the first answer
-	detach bool // hand the job over and end
-	force  bool // compress a model that fits uncompressed
-	port   int
-	uiPort int
-
-	size string // of a file for llama.cpp, instead of a target
-	bpw  float64
-}
-
 func (s *session) runCommand() *cobra.Command {
-	var job jobs.Run
-	var rf runFlags
+	var (
+		job           jobs.Run
+		sf            startFlags
+		r             runRequest
+		quick, detach bool
+	)
 	cmd := &cobra.Command{
 		Use:   "run [MODEL]",
 		Short: "Compress a model and measure how close it stays to the original",
@@ -63,155 +48,112 @@ the command starts its own.`,
   paretopress run --model hf:owner/name --deployable vllm --target size=4.5GB
   paretopress run --resume --out my-run`,
 		Args: modelArgument,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return s.run(cmd.Context(), cmd.Flags(), rf)
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			flags := cmd.Flags()
+			for _, name := range []string{"size", "memory"} {
+				if f := flags.Lookup(name); f.Changed && strings.TrimSpace(f.Value.String()) == "" { // a variable that is not set
+					return fault.Usage("--%s: it is empty; want one like 4.5GB", name)
+				}
+			}
+			if flags.Changed("bpw") && !(r.bpw > 0) {
+				return fault.BadSetting("bpw", "%v, want more than 0, such as 4.25", r.bpw)
+			}
+			if r.request, err = requestOf[jobs.Run](flags, sf); err != nil {
+				return err
+			}
+			if r.files, r.away = !r.file, detach && s.store != ""; flags.Changed("quick") {
+				r.quick = &quick
+			}
+			return s.run(cmd.Context(), r, order{ports: sf.ports, detach: detach}, nil)
 		},
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&rf.size, "size", "", "write a GGUF file of at most this size, such as 4.5GB, or that of a preset, Q4_K_M; or several: 4.5GB,6GB")
-	f.Float64Var(&rf.bpw, "bpw", 0, "the same by bits per weight, such as 4.25")
+	f.StringVar(&r.size, "size", "", "write a GGUF file of at most this size, such as 4.5GB, or that of a preset, Q4_K_M; or several: 4.5GB,6GB")
+	f.Float64Var(&r.bpw, "bpw", 0, "the same by bits per weight, such as 4.25")
 	jobFlags(f, &job)
-	f.StringVarP(&rf.file, "file", "f", "", "YAML file with the flags of the job")
-	f.StringVar(&rf.out, "out", "", "folder of the run (default: runs/ID in the data folder), or a name that ends in .gguf for its file")
-	f.BoolVar(&rf.resume, "resume", false, "continue the run in --out, or the same job as before")
-	f.BoolVar(&rf.quick, "quick", false, "stop at the first file, before any candidate is evaluated; --resume continues from there")
-	f.BoolVar(&rf.detach, "detach", false, "hand the job to a server that stays, print its id and end; with --store this machine is not needed any more")
+	f.StringVarP(&sf.file, "file", "f", "", "YAML file with the flags of the job")
+	f.StringVar(&sf.out, "out", "", "folder of the run (default: runs/ID in the data folder), or a name that ends in .gguf for its file")
+	f.BoolVar(&sf.resume, "resume", false, "continue the run in --out, or the same job as before")
+	f.BoolVar(&quick, "quick", false, "stop at the first file, before any candidate is evaluated; --resume continues from there")
+	f.BoolVar(&detach, "detach", false, "hand the job to a server that stays, print its id and end; with --store this machine is not needed any more")
 	s.teamFlags(f)
-	f.BoolVar(&rf.force, "force", false, "compress a model even if it fits into --size or --memory as it is")
-	f.BoolVar(&rf.dry, "dry-run", false, "print the job, how long it will take and the disk space it needs, and stop; weights on the hub are not downloaded")
+	f.BoolVar(&r.force, "force", false, "compress a model even if it fits into --size or --memory as it is")
+	f.BoolVar(&sf.dry, "dry-run", false, "print the job, how long it will take and the disk space it needs, and stop; weights on the hub are not downloaded")
 	f.BoolVar(&s.noCheck, "no-check", false, "do not check at the end whether the files answer as the original does; --quick and --json do not either")
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "end with the tables of all measured models, as front prints them, in place of three lines")
 	s.cache.flag(f)
 	s.llamaFlag(f)
 	s.storeFlag(f)
-	f.IntVar(&rf.port, "port", 0, "port of the embedded server (0: a free one)")
-	f.IntVar(&rf.uiPort, "ui-port", 0, "port of the embedded UI (0: a free one)")
+	sf.portFlags(f)
 	briefHelp(cmd, "size", "memory", "context", "model", "text", "deployable", "target", "time", "heal", "file", "out", "resume", "quick", "detach", "dry-run", "data", "json")
 	return cmd
 }
 
-// run starts or resumes a run and prints its front.
-func (s *session) run(ctx context.Context, flags *pflag.FlagSet, rf runFlags) error {
-	if err := s.takeNamed(&rf, namesJob(flags)); err != nil {
-		return err
-	}
-	s.before = func(l *hub.Lacking) error { return s.lookAhead(flags, rf, l) }
-	if rf.detach && s.store != "" && rf.out == "" {
-		s.before = s.leaveOnHub
-	}
-	if err := s.sizePresets(ctx, flags, &rf); err != nil {
-		return err
-	}
-	if err := rf.setTarget(flags); err != nil {
+// runEnd is called with a run that has its result. b is nil unless this command has followed it,
+// which took so long.
+type runEnd func(p plan, b *backend, took time.Duration) error
+
+// run starts or resumes a run. o needs to say only what the request does not. If end is nil, it
+// prints the result, and closes the models of the session before the work begins.
+func (s *session) run(ctx context.Context, r runRequest, o order, end runEnd) error {
+	if err := s.completeSize(ctx, &r); err != nil {
 		return err
 	}
 	if err := s.openStore(ctx, ""); err != nil { // whose workers decide what scores the candidates
 		return err
 	}
-	s.beside = besideJob{rf.quick, s.tuning().Team, s.tuning().Weight}
-	if rf.detach && !rf.dry {
-		if done, err := s.detachEarly(ctx, flags, rf); done || err != nil {
-			return rf.asTyped(err)
+	if o.detach && !r.dry {
+		if done, err := s.detachEarly(ctx, r); done || err != nil {
+			return err
 		}
 	}
-	p, err := s.planGiven(ctx, flags, &rf)
+	p, err := s.planRun(ctx, r)
 	if err != nil {
-		return rf.asTyped(err)
-	}
-	if err := checkNamed(rf.named, p.job); err != nil {
 		return err
 	}
-	if rf.dry && s.ahead != nil {
-		return s.dryRunAhead(p, rf.force)
+	if r.dry {
+		return s.dryRun(ctx, p, r.force, besideJob{r.isQuick(), s.tuning().Team, s.tuning().Weight})
 	}
-	if err := missingModel(p.job); err != nil {
-		return err
-	}
-	if !p.exists {
-		ck, err := s.openAny(ctx, p.job.Model)
-		if err != nil {
-			return err
-		}
-		if p.space, err = inputs.CheckOn(ck, p.job); errors.Is(err, search.ErrUnreachable) {
-			return rf.asTyped(usageError{err})
-		} else if err != nil {
-			return err
-		}
-	}
-	if rf.resume && !flags.Changed("quick") && !p.relimited {
-		rf.quick = begunQuick(p.folder)
-	}
-	if rf.dry {
-		err := s.dryRun(ctx, p, rf.quick, rf.force)
-		if s.ahead != nil { // of a run that has begun, whose model has left the cache
-			return s.dryRunAhead(p, rf.force)
-		}
-		return err
-	}
-	s.before = nil
-	if err := p.noteModels(); err != nil {
-		return err
+	own := end == nil
+	if own {
+		end = func(p plan, b *backend, took time.Duration) error { return s.printRun(ctx, p, b, took) }
 	}
 	if p.exists {
-		if err := errors.Join(rf.noteNamed(p.folder), s.catchUp(ctx, p.folder)); err != nil {
+		if err := errors.Join(p.update(r.named), s.catchUp(ctx, p.folder)); err != nil {
 			return err
-		}
-		if names := evalworker.ReplacedFiles(p.folder); len(names) > 0 {
-			return fmt.Errorf("%s is not the file that the run wrote: move it away, and the same command writes it again", filepath.Join(p.folder, names[0]))
-		}
-		if done, err := p.done(rf.resume); err != nil {
-			return err
-		} else if done {
-			s.say("%s", s.doneBefore(p))
-			return s.finishRun(ctx, p, nil, 0)
-		}
-		if rf.quick && !rf.resume && s.quickResult(p) {
-			return nil
-		}
-		if f, err := front.Read(p.folder); rf.quick && err == nil && f.Ended == payload.EndedQuick {
-			rf.resume = true // it is done, but a file was taken away
 		}
 	}
-	if err := s.leaveRoom(ctx, p.job); err != nil {
+	if done, err := s.begin(ctx, &p, r.force); err != nil {
 		return err
+	} else if done {
+		return end(p, nil, 0)
 	}
-	if !p.exists {
-		if err := s.announce(ctx, p, rf.quick, rf.force); err != nil {
-			return err
-		}
+	if own {
+		s.closeModels() // the workers load their own
 	}
-	s.closeModels() // the workers load their own
 	if err := s.openStore(ctx, p.folder); err != nil {
 		return err
 	}
-	if rf.detach && s.remote != nil {
-		return s.detachFolder(ctx, p, rf.quick)
+	if o.detach && s.remote != nil {
+		return s.detachFolder(ctx, p)
 	}
-	err = s.execute(ctx, rf, runKind, p.jobLocation, p.job.Workers, jobSteps{
-		write: func() error { return errors.Join(p.job.Write(p.folder), rf.noteNamed(p.folder)) },
+	o.kind, o.at, o.workers, o.resume, o.quick = runKind, p.jobLocation, p.job.Workers, p.resume, p.quick
+	err = s.execute(ctx, o, jobSteps{
+		write: func() error { return p.write(r.named) },
 		start: func(b *backend) (err error) {
-			in := evalworker.RunInput(p.folder, p.id, p.job)
-			in.Attributes, in.Quick, in.Store = s.attributes(ctx, b), rf.quick, s.storeAddress()
-			if err := noteQuick(p.folder, rf.quick); err != nil {
-				return err
-			}
+			in := p.input()
+			in.Attributes, in.Store = s.attributes(ctx, b), s.storeAddress()
 			if in.Tuning, err = s.prepareStore(ctx, b, p.jobLocation); err != nil {
 				return err
 			}
-			return p.start(ctx, b, in)
+			return p.start(ctx, b.client, in)
 		},
 		print: func(b *backend, took time.Duration) error {
 			if err := s.catchUp(ctx, p.folder); err != nil { // a worker may have taken it over
 				return err
 			}
-			if f, err := front.Read(p.folder); err == nil && (p.job.OnDevice() || !rf.quick && !s.noCheck) {
-				s.timeFiles(ctx, p, f)
-			}
-			if rf.quick && s.quickResult(p) {
-				return nil
-			}
-			return s.finishRun(ctx, p, b, took)
+			return end(p, b, took)
 		},
 	})
 	if err != nil {
@@ -220,6 +162,86 @@ func (s *session) run(ctx context.Context, flags *pflag.FlagSet, rf runFlags) er
 	return err
 }
 
+// printRun is the [runEnd] of the command run.
+func (s *session) printRun(ctx context.Context, p plan, b *backend, took time.Duration) error {
+	if f, err := front.Read(p.folder); err == nil && b != nil && (p.job.OnDevice() || !p.quick && !s.noCheck) {
+		s.timeFiles(ctx, p, f)
+	}
+	if p.quick && s.quickResult(p) {
+		return nil
+	}
+	return s.finishRun(ctx, p, b, took)
+}
+
+// begin reports whether a run has what is asked of it already. If not, it checks that the run can
+// be done here, and says what a new one will take.
+func (s *session) begin(ctx context.Context, p *plan, force bool) (done bool, err error) {
+	s.before = nil
+	if p.exists {
+		if names := evalworker.ReplacedFiles(p.folder); len(names) > 0 {
+			return false, fmt.Errorf("%s is not the file that the run wrote: move it away, and the same command writes it again", filepath.Join(p.folder, names[0]))
+		}
+		switch at, err := reachedBy(p.folder); {
+		case err != nil:
+			return false, err
+		case at == reachedStop && !p.resume:
+			s.say("this job was stopped before its end; continue it with: paretopress run --resume --out %s%s", jobs.ShellWord(p.folder), s.dataFlag())
+			return true, nil
+		case at == reachedEnd && !p.relimited:
+			s.say("this job was done before; these are its results (--seed N searches again)")
+			return true, nil
+		case p.quick && !p.resume && hasFirstFiles(p.folder):
+			return true, nil
+		case p.quick && at == reachedQuick: // but a file was taken away
+			p.resume = true
+		}
+	}
+	if err := s.leaveRoom(ctx, p.job); err != nil || p.exists {
+		return false, err
+	}
+	return false, s.announce(ctx, *p, force)
+}
+
+// reached is how far a run has come, by its folder.
+type reached int
+
+const (
+	reachedNothing reached = iota // it has not ended
+	reachedQuick                  // it has ended with its first files, which were all that was asked for
+	reachedStop                   // it was stopped, and has reported what it had
+	reachedEnd
+)
+
+// reachedBy returns how far the run in a folder has come.
+func reachedBy(folder string) (reached, error) {
+	f, err := front.Read(folder)
+	if errors.Is(err, fs.ErrNotExist) {
+		return reachedNothing, nil
+	}
+	return reachedIn(f, err), err
+}
+
+// reachedIn returns how far a run has come, by the results of reading its front.
+func reachedIn(f front.Front, err error) reached {
+	switch {
+	case err != nil, f.Partial && f.Ended != payload.EndedQuick:
+		return reachedNothing
+	case f.Partial:
+		return reachedQuick
+	case f.Ended == payload.EndedStopped:
+		return reachedStop
+	}
+	return reachedEnd
+}
+
+// hasFirstFiles reports whether a run that has not ended has all its files, as good as they are so
+// far.
+func hasFirstFiles(folder string) bool {
+	f, err := readResult(folder)
+	return err == nil && f.Partial && len(f.Files) > 0 && !slices.ContainsFunc(f.Files, func(file front.File) bool { return !exists(file.Path) })
+}
+
+// noteQuick notes in the folder of a run whether it is to end with its first files.
 func noteQuick(folder string, quick bool) error {
 	path := filepath.Join(folder, jobdir.Quick)
 	if quick {
@@ -236,21 +258,16 @@ func begunQuick(folder string) bool {
 	if _, err := os.Stat(filepath.Join(folder, jobdir.Quick)); err != nil {
 		return false
 	}
-	front, err := front.Read(folder)
-	return err != nil || front.Ended != payload.EndedQuick
+	at, _ := reachedBy(folder) // a damaged front is written again
+	return at != reachedQuick
 }
 
 // quickResult prints the first files of a run that has not searched yet. It reports whether there
 // are any.
 func (s *session) quickResult(p plan) bool {
 	front, err := readResult(p.folder)
-	if err != nil || !front.Partial || len(front.Files) == 0 {
+	if err != nil || !hasFirstFiles(p.folder) {
 		return false
-	}
-	for _, f := range front.Files {
-		if _, err := os.Stat(f.Path); err != nil {
-			return false
-		}
 	}
 	if s.json {
 		return s.printJSON(s.reportOf(p, front)) == nil
@@ -292,55 +309,29 @@ func (s *session) sayFiles(p plan) {
 	}
 }
 
-// done reports whether a run that exists has nothing left to do. One that was stopped, or has
-// another budget now, goes on if it is resumed.
-func (p plan) done(resume bool) (bool, error) {
-	done, err := finished(p.folder)
-	if !done || !resume || err != nil {
-		return done, err
-	}
-	if p.relimited {
-		return false, nil
-	}
-	front, err := front.Read(p.folder)
-	return front.Ended != payload.EndedStopped, err
-}
-
-// doneBefore says that a job has its results already, and how to get others.
-func (s *session) doneBefore(p plan) string {
-	front, err := front.Read(p.folder)
-	if err == nil && front.Ended == payload.EndedStopped {
-		return fmt.Sprintf("this job was stopped before its end; continue it with: paretopress run --resume --out %s%s", jobs.ShellWord(p.folder), s.dataFlag())
-	}
-	return "this job was done before; these are its results (--seed N searches again)"
-}
-
-// finishRun prints the result of a run. It writes the files that the run is to have, if it has not:
-// runs of earlier versions left that to their client, and a user may have moved them.
+// finishRun prints the result of a run.
 func (s *session) finishRun(ctx context.Context, p plan, b *backend, took time.Duration) error {
-	result, err := front.Read(p.folder)
+	result, err := s.withFiles(ctx, p.folder)
 	if err != nil {
 		return err
-	}
-	missing := slices.ContainsFunc(result.Files, func(f front.File) bool {
-		_, err := os.Stat(filepath.Join(p.folder, f.Path))
-		return err != nil
-	})
-	if missing {
-		w := s.workbench()
-		defer func() { _ = w.Close() }()
-		bar := s.newProgress()
-		_, err := w.WriteFiles(ctx, payload.WriteFilesInput{Folder: p.folder}, func(now payload.Progress) { bar.report("write", now.Unit, now.Done, now.Total, now.Note) })
-		if err == nil {
-			bar.finish("write", "")
-		}
-		bar.close()
-		if err != nil {
-			return err
-		}
 	}
 	if b != nil && !s.json && !s.noCheck {
 		s.checkAfter(ctx, p, result)
 	}
 	return cmp.Or(s.printResult(ctx, p, b, took), ctx.Err())
+}
+
+// withFiles returns the front of a run that has ended, after writing the files that its folder
+// lacks: runs of earlier versions left that to their client, and a user may have moved them.
+func (s *session) withFiles(ctx context.Context, folder string) (front.Front, error) {
+	result, err := front.Read(folder)
+	if err != nil || !slices.ContainsFunc(result.Files, func(f front.File) bool { return !exists(filepath.Join(folder, f.Path)) }) {
+		return result, err
+	}
+	w := s.workbench()
+	defer func() { _ = w.Close() }()
+	return result, s.step("write", func(report payload.Reporter) error {
+		_, err := w.WriteFiles(ctx, payload.WriteFilesInput{Folder: folder}, report)
+		return err
+	})
 }

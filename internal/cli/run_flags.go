@@ -10,57 +10,71 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/pflag"
-
 	"github.com/paretopress/paretopress/evalworker/forecast"
 	"github.com/paretopress/paretopress/export"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/search"
 )
 
-// setTarget sets the flags of the job that --size and --bpw stand for.
-func (rf runFlags) setTarget(flags *pflag.FlagSet) error {
-	for _, name := range []string{"size", "memory"} {
-		if f := flags.Lookup(name); f.Changed && strings.TrimSpace(f.Value.String()) == "" { // a variable that is not set
-			return usagef("--%s: it is empty; want one like 4.5GB", name)
-		}
+// completeSize turns the size of a request into a setting of its job, and from then on tells of a
+// model before its weights are downloaded.
+func (s *session) completeSize(ctx context.Context, r *runRequest) error {
+	if err := s.takeNamed(r); err != nil {
+		return err
 	}
-	target := ""
+	s.before = func(l *hub.Lacking) error { return s.lookAhead(*r, l) }
+	if err := s.sizePresets(ctx, r); err != nil {
+		return err
+	}
+	return r.setTarget()
+}
+
+// setTarget gives the job the settings that size and bpw stand for.
+func (r *runRequest) setTarget() error {
+	key, sizes := cmp.Or(r.sizeKey, "size"), strings.Split(r.size, ",")
 	switch {
-	case flags.Changed("memory") && (rf.size != "" || rf.bpw != 0):
-		return usagef("--memory, --size: give one of them; with --memory the weights get what cache and buffers leave")
-	case rf.size != "" && rf.bpw != 0:
-		return usagef("--size, --bpw: give one of them")
-	case flags.Changed("bpw") && !(rf.bpw > 0):
-		return usagef("--bpw: %v, want more than 0, such as 4.25", rf.bpw)
-	case rf.size != "":
-		target = "size=" + rf.size
-	case rf.bpw != 0:
-		target = fmt.Sprintf("bpw=%v", rf.bpw)
-	default:
+	case r.size == "" && r.bpw == 0:
 		return nil
+	case r.types("memory"):
+		return fault.Usage("--memory, --size: give one of them; with --memory the weights get what cache and buffers leave")
+	case r.size != "" && r.bpw != 0:
+		return fault.Usage("--size, --bpw: give one of them")
+	case r.types("target", "write"):
+		return fault.Usage("--size and --bpw are the target of a run; leave out --target and --write")
 	}
-	name := "target"
-	if strings.Contains(rf.size, ",") { // several files of one search
-		name, target = "write", rf.size
-		for _, size := range strings.Split(rf.size, ",") {
-			if size = strings.TrimSpace(size); size != "" && strings.Trim(size, "0123456789.") == "" {
-				return usagef("--size: %s has no unit; in a fraction write a point, as in 4.5GB", size)
-			}
+	r.job.Target, r.job.Sizes = "", nil // a file's
+	switch {
+	case r.bpw != 0:
+		key, sizes, r.job.Target = "bpw", nil, fmt.Sprintf("bpw=%v", r.bpw)
+		if _, err := search.ParseTarget(r.job.Target); err != nil {
+			return fault.BadSetting(key, "%v is not between 0.001 and 64", r.bpw)
+		}
+		r.give("target")
+	case len(sizes) > 1: // several files of one search
+		r.job.Sizes = sizes
+		r.give("write")
+	default:
+		r.job.Target = "size=" + r.size
+		r.give("target")
+	}
+	for _, size := range sizes {
+		if size = strings.TrimSpace(size); len(sizes) > 1 && size != "" && strings.Trim(size, "0123456789.") == "" {
+			return fault.BadSetting(key, "%s has no unit; in a fraction write a point, as in 4.5GB", size)
+		}
+		if bytes, err := jobs.ParseSize(size); err != nil {
+			return fault.BadSetting(key, "%w", err)
+		} else if bytes < 1 {
+			return fault.BadSetting(key, "%s is too small for any file", size)
 		}
 	}
-	if flags.Changed("target") || flags.Changed("write") {
-		return usagef("--size and --bpw are the target of a run; leave out --target and --write")
+	if !slices.Contains(r.given, "deployable") { // otherwise a folder for another runtime
+		r.job.Deployable = jobs.DeployableGGUF
+		r.give("deployable")
 	}
-	if err := flags.Set(name, target); err != nil {
-		return usageError{err}
-	}
-	if flags.Changed("deployable") { // a folder for another runtime
-		return nil
-	}
-	if err := flags.Set("deployable", jobs.DeployableGGUF); err != nil {
-		return usageError{err}
-	}
+	r.aliases = map[string]string{"target": key, "write": key}
 	return nil
 }
 
@@ -68,24 +82,24 @@ func (rf runFlags) setTarget(flags *pflag.FlagSet) error {
 var likePreset = regexp.MustCompile(`^(UD-)?I?Q\d|^MXFP4`)
 
 // sizePresets replaces the names of llama.cpp's presets in --size by the sizes of their files.
-func (s *session) sizePresets(ctx context.Context, flags *pflag.FlagSet, rf *runFlags) error {
-	sizes := strings.Split(rf.size, ",")
+func (s *session) sizePresets(ctx context.Context, r *runRequest) error {
+	sizes := strings.Split(r.size, ",")
 	for i, size := range sizes {
 		name := strings.ToUpper(strings.TrimSpace(size))
 		if !export.IsPreset(name) {
 			if likePreset.MatchString(name) {
-				return usagef("--size: llama.cpp has no preset %s; want one like Q4_K_M, or a size like 4.5GB", name)
+				return fault.BadSetting("size", "llama.cpp has no preset %s; want one like Q4_K_M, or a size like 4.5GB", name)
 			}
 			continue
 		}
-		bytes, err := s.presetBytes(ctx, flags, *rf, name)
+		bytes, err := s.presetBytes(ctx, *r, name)
 		if err != nil {
 			return err
 		}
 		sizes[i] = atMost(bytes)
 		s.say("size    %s, as a file in %s has", sizes[i], name)
 	}
-	rf.size = strings.Join(sizes, ",")
+	r.size = strings.Join(sizes, ",")
 	return nil
 }
 
@@ -103,51 +117,35 @@ func atMost(bytes int64) string {
 	return fmt.Sprintf("%.2fMB", math.Floor(float64(bytes)/1e4)/100)
 }
 
-// rewordedError is an error with another message.
-type rewordedError struct {
-	error
-	text string
-}
-
-func (e rewordedError) Error() string { return e.text }
-func (e rewordedError) Unwrap() error { return e.error }
-
-var (
-	// targetValue matches a target in a message, with its kind and its value.
-	targetValue = regexp.MustCompile(`(?:--target: |--)?target "?(size|bpw)=([^" :,]*)"?`)
-	// targetFlag matches the flags that --size and --bpw stand for.
-	targetFlag = regexp.MustCompile(`--(?:target|write)\b`)
-	otherValue = regexp.MustCompile(`not (?:size|bpw)=`)
-)
-
-// asTyped returns an error about the target of a run as one about --size or --bpw, if the user gave
-// that and knows of no --target.
-func (rf runFlags) asTyped(err error) error {
-	name := ""
+// asTyped returns an error about the target of a run as one about the size or the bits that the
+// user gave, who knows of no target.
+func (r runRequest) asTyped(err error) error {
+	typed := fault.SettingError{Key: r.aliases["target"]}
+	var setting *fault.SettingError
+	var target *search.TargetError
 	switch {
-	case err == nil:
-		return nil
-	case rf.size != "":
-		name = "--size"
-	case rf.bpw != 0:
-		name = "--bpw"
+	case typed.Key == "":
+		return err
+	case errors.As(err, &target):
+		typed.Value, typed.Err = target.Target, target.Err
+	case errors.As(err, &setting) && r.aliases[setting.Key] != "":
+		typed.Value, typed.Err = setting.Value, setting.Err
 	default:
 		return err
 	}
-	text := targetValue.ReplaceAllString(err.Error(), "--$1 $2")
-	text = otherValue.ReplaceAllString(targetFlag.ReplaceAllString(text, name), "not ")
-	return rewordedError{err, strings.Replace(text, name+": search: "+name+" ", name+" ", 1)}
+	_, typed.Value = r.alias("target", typed.Value)
+	return fault.AsUsage(&typed)
 }
 
 // presetBytes returns the size of the file that a preset makes of the job's model.
-func (s *session) presetBytes(ctx context.Context, flags *pflag.FlagSet, rf runFlags, name string) (int64, error) {
-	job, _, err := readGiven(flags, rf.file, jobFlags)
+func (s *session) presetBytes(ctx context.Context, r runRequest, name string) (int64, error) {
+	job, err := r.checked(s.home())
 	if err != nil {
 		return 0, err
 	}
-	var sizes []string             // of the run that is resumed
-	if rf.resume && rf.out != "" { // a branch may have left the model of a run that has begun
-		if folder, err := s.findKind(rf.out, runKind); err == nil {
+	var sizes []string           // of the run that is resumed
+	if r.resume && r.out != "" { // a branch may have left the model of a run that has begun
+		if folder, err := s.findKind(r.out, runKind); err == nil {
 			if old, err := jobs.ReadRun(folder); err == nil {
 				job.Model = pinnedAs(old.Model, cmp.Or(job.Model, old.Model))
 				sizes = append(old.Sizes, strings.TrimPrefix(old.Target, "size="))

@@ -72,8 +72,8 @@ func TestEveryNight(t *testing.T) {
 func TestErrorsOfSizes(t *testing.T) {
 	env := dataEnv(t)
 	for line, want := range map[string]string{
-		"--size 2XB": `--size 2XB: "2XB" is not a size`, "--size 1MB,2XB": `--size: "2XB" is not a size`, "--size 100B": "--size 100B: target out of reach", "--size 1kB,2MB": "--size 1kB: target out of reach",
-		"--bpw 99": "--bpw 99 is not between", "--bpw 0.5": "--bpw 0.5: target out of reach", "--size 2MB --method nsga2": "--size: method nsga2", "--target size=2XB": `--target: target "size=2XB"`,
+		"--size 2XB": `--size: "2XB" is not a size`, "--size 1MB,2XB": `--size: "2XB" is not a size`, "--size 100B": "--size 100B: target out of reach", "--size 1kB,2MB": "--size 1kB: target out of reach",
+		"--bpw 99": "--bpw: 99 is not between", "--bpw 0.5": "--bpw 0.5: target out of reach", "--size 2MB --method nsga2": "--size: method nsga2", "--target size=2XB": `--target: target "size=2XB"`,
 	} {
 		if r := call(t, env, append([]string{"run", "--dry-run"}, strings.Fields(line)...)...); r.code != exitUsage || !strings.Contains(r.err, want) {
 			t.Errorf("%s: %d %s", line, r.code, r.err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
 
@@ -92,7 +93,7 @@ func (s *session) findRun(run string) (string, error) {
 			return step.Path, err
 		}
 	}
-	return "", usagef("no step of the search %s has results yet", run)
+	return "", fault.Usage("no step of the search %s has results yet", run)
 }
 
 // complete returns the folder of the job that run names by its folder, its id or the beginning or
@@ -108,7 +109,7 @@ func (s *session) complete(run string) (name, folder string, err error) {
 		folder, err = s.findJob(like[0], runKind.name)
 		return like[0], folder, err
 	default:
-		return run, "", usagef("%d jobs have ids like %s: %s", len(like), run, strings.Join(like, ", "))
+		return run, "", fault.Usage("%d jobs have ids like %s: %s", len(like), run, strings.Join(like, ", "))
 	}
 }
 
@@ -153,7 +154,7 @@ func (s *session) findKind(name string, k jobKind) (string, error) {
 		return "", err
 	}
 	if _, err := os.Stat(filepath.Join(folder, k.file)); err != nil {
-		return "", usagef("%s is not the folder of a %s: it has no %s", folder, k.name, k.file)
+		return "", fault.Usage("%s is not the folder of a %s: it has no %s", folder, k.name, k.file)
 	}
 	return folder, nil
 }
@@ -174,7 +175,7 @@ func (s *session) findJob(run, what string) (string, error) {
 	if folder, err = s.registered(run); err != nil || folder != "" {
 		return folder, err
 	}
-	return "", usagef("%q is neither a %s folder nor the id of a %s in %s (paretopress jobs list shows them)", run, what, what, s.runsDir())
+	return "", fault.Usage("%q is neither a %s folder nor the id of a %s in %s (paretopress jobs list shows them)", run, what, what, s.runsDir())
 }
 
 // runAt returns the folder of a job that path is or refers to.

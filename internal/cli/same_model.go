@@ -40,7 +40,7 @@ func (s *session) hasContent(ctx context.Context, ref, was, digest string) (pinn
 	if hub.IsRef(ref) {
 		r, err := hub.Parse(ref)
 		if err != nil {
-			return ref, false, usageError{err}
+			return ref, false, fault.AsUsage(err)
 		}
 		m, err := s.download(ctx, r, true)
 		if l := (*hub.Lacking)(nil); errors.As(err, &l) {
@@ -107,7 +107,7 @@ func (s *session) findModel(ctx context.Context, folder, named string) error {
 	if named == "" {
 		return missingModel(job)
 	}
-	p, given := plan{jobLocation: jobLocation{folder: folder}, job: job}, jobs.Run{Model: named}
+	p, given := plan{planOf: planOf[jobs.Run]{jobLocation{folder: folder}, job}}, jobs.Run{Model: named}
 	if err := absoluteJob(&given, false); err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (s *session) findModel(ctx context.Context, folder, named string) error {
 		return err
 	}
 	if given.Model != p.job.Model {
-		return usagef("--model: %s is not the model of the run in %s, which was %s", named, folder, job.Model)
+		return fault.BadSetting("model", "%s is not the model of the run in %s, which was %s", named, folder, job.Model)
 	}
 	return p.noteModels()
 }

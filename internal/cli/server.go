@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/paretopress/paretopress/internal/devserver"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
 
@@ -48,10 +49,10 @@ killed is started again.`,
 // runServer serves until ctx is cancelled.
 func (s *session) runServer(ctx context.Context, o devserver.Options, workers int) error {
 	if workers < 0 {
-		return usagef("--workers: %d is negative", workers)
+		return fault.BadSetting("workers", "%d is negative", workers)
 	}
 	if s.named() {
-		return usagef("server runs its own Temporal server and does not take --address, --profile or TEMPORAL_ADDRESS")
+		return fault.Usage("server runs its own Temporal server and does not take --address, --profile or TEMPORAL_ADDRESS")
 	}
 	if err := s.openStore(ctx, ""); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/paretopress/paretopress/evalworker/price"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
@@ -87,7 +88,7 @@ func (l *sizeCheck) fitMemory(job jobs.Run, ck *model.Checkpoint) {
 }
 
 // errPointless ends a run that would make a model worse for nothing.
-var errPointless = usagef("there is nothing to compress: paretopress export writes the model as it is, --force compresses it all the same to the largest of --types")
+var errPointless = fault.Usage("there is nothing to compress: paretopress export writes the model as it is, --force compresses it all the same to the largest of --types")
 
 // bitsOf returns the bits that a weight has in a file.
 func bitsOf(bytes, weights int64) float64 { return 8 * float64(bytes) / float64(max(1, weights)) }
@@ -122,7 +123,7 @@ func fitsAhead(job jobs.Run, c model.Config, bytes int64) (on sizeCheck) {
 	}
 	for _, f := range job.Files() {
 		if size, err := search.ParseSize(f.Size); err == nil && bitsOf(size, c.Parameters()) < bits {
-			on.pointless = usagef("%s %s is out of reach: it leaves %.2f bits for each weight, and the smallest type has %.2f", flag, f.Size, bitsOf(size, c.Parameters()), bits)
+			on.pointless = fault.Usage("%s %s is out of reach: it leaves %.2f bits for each weight, and the smallest type has %.2f", flag, f.Size, bitsOf(size, c.Parameters()), bits)
 		}
 	}
 	return on

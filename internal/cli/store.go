@@ -19,6 +19,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/remote"
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/kernel"
@@ -58,7 +59,7 @@ func (s *session) openStore(ctx context.Context, folder string) error {
 	}
 	if !strings.Contains(s.store, "://") { // a typing error, or a drive that is not there
 		if _, err := os.Stat(s.store); errors.Is(err, fs.ErrNotExist) {
-			return usagef("--store: there is no folder %s; if that is the right one, make it first", s.store)
+			return fault.BadSetting("store", "there is no folder %s; if that is the right one, make it first", s.store)
 		}
 	}
 	bounded, cancel := context.WithTimeout(ctx, 30*time.Second)
@@ -70,7 +71,7 @@ func (s *session) openStore(ctx context.Context, folder string) error {
 	case bounded.Err() != nil:
 		return fmt.Errorf("--store: %s does not answer", s.store)
 	case err != nil:
-		return usagef("--store: %w", err)
+		return fault.BadSetting("store", "%w", err)
 	}
 	if opened.New() {
 		s.say("store   %s was empty: machines that are to work together need the same one", opened)
@@ -78,7 +79,7 @@ func (s *session) openStore(ctx context.Context, folder string) error {
 	s.remote = &remote.Config{Store: opened, Cache: filepath.Join(s.data, storeCacheDir, opened.ID()), Waits: func(why string) { s.say("%s", why) }}
 	if s.storeCache != "" {
 		if s.remote.Limit, err = jobs.ParseSize(s.storeCache); err != nil {
-			return usagef("--store-cache: %w", err)
+			return fault.BadSetting("store-cache", "%w", err)
 		}
 	}
 	return nil

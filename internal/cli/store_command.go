@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/paretopress/paretopress/evalworker/remote"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/workflows"
 )
 
@@ -37,7 +38,7 @@ store what they need.`,
 // openGivenStore opens the store of --store.
 func (s *session) openGivenStore(ctx context.Context) error {
 	if s.store == "" {
-		return usagef("--store: no store is given, and PARETOPRESS_STORE is not set")
+		return fault.BadSetting("store", "no store is given, and PARETOPRESS_STORE is not set")
 	}
 	return s.openStore(ctx, "")
 }
@@ -77,7 +78,7 @@ func (s *session) storeList(ctx context.Context) error {
 
 func (s *session) storePrune(ctx context.Context, age time.Duration, drop []string, dry bool) error {
 	if age < 0 {
-		return usagef("--older-than: %v is negative", age)
+		return fault.BadSetting("older-than", "%v is negative", age)
 	}
 	if err := s.openGivenStore(ctx); err != nil {
 		return err
@@ -123,10 +124,10 @@ func (s *session) planPruning(ctx context.Context, p remote.Pruning) (r remote.R
 	}
 	for _, id := range p.Drop {
 		if slices.Contains(p.Running, id) {
-			return r, usagef("%s is at work; end it first: paretopress jobs cancel %[1]s%s", id, s.serverFlags())
+			return r, fault.Usage("%s is at work; end it first: paretopress jobs cancel %[1]s%s", id, s.serverFlags())
 		}
 		if !slices.ContainsFunc(v.Holders, func(h remote.Holder) bool { return h.ID == id }) {
-			return r, usagef("the store has no job %s; paretopress store ls lists them", id)
+			return r, fault.Usage("the store has no job %s; paretopress store ls lists them", id)
 		}
 	}
 	return v.Plan(p), nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
@@ -15,7 +16,7 @@ import (
 // arguments.
 func runAndPoint(cmd *cobra.Command, args []string) error {
 	if len(args) > 2 {
-		return usagef("%s takes a run and a point of it, or a model; see %s --help", cmd.CommandPath(), cmd.CommandPath())
+		return fault.Usage("%s takes a run and a point of it, or a model; see %s --help", cmd.CommandPath(), cmd.CommandPath())
 	}
 	return nil
 }
@@ -34,7 +35,7 @@ func (s *session) subject(cmd *cobra.Command, args []string) ([]string, error) {
 		if len(s.idsLike(name)) > 0 {
 			return []string{name, "best"}, nil
 		}
-		return nil, usagef("there is no run %s (paretopress jobs list shows them; give the folder of one that was moved), and %s", name, absent(name))
+		return nil, fault.Usage("there is no run %s (paretopress jobs list shows them; give the folder of one that was moved), and %s", name, absent(name))
 	}
 	return nil, modelArgument(cmd, args)
 }
@@ -45,7 +46,7 @@ func (s *session) subject(cmd *cobra.Command, args []string) ([]string, error) {
 func (s *session) pointOf(cmd *cobra.Command, args []string, others ...string) (folder string, err error) {
 	for _, name := range append([]string{"config", "bank", "delta"}, others...) {
 		if cmd.Flags().Changed(name) {
-			return "", usagef("--%s cannot be combined with a run", name)
+			return "", fault.Usage("--%s cannot be combined with a run", name)
 		}
 	}
 	if folder, err = s.findRun(args[0]); err != nil {

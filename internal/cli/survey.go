@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/report"
@@ -55,7 +56,7 @@ larger and costs no more. The levels stay in the bank, where runs of the same mo
 
 func (s *session) bankSurvey(ctx context.Context, flags *pflag.FlagSet, o surveyFlags) error {
 	if o.blocks < 1 {
-		return usagef("--blocks: %d, want at least 1", o.blocks)
+		return fault.BadSetting("blocks", "%d, want at least 1", o.blocks)
 	}
 	var levels []level.Level
 	for _, name := range o.levels {
@@ -64,7 +65,7 @@ func (s *session) bankSurvey(ctx context.Context, flags *pflag.FlagSet, o survey
 			err = fmt.Errorf("level %s does not say how weights are stored", name)
 		}
 		if err != nil {
-			return usagef("--levels: %w", err)
+			return fault.BadSetting("levels", "%w", err)
 		}
 		if !slices.Contains(levels, l) {
 			levels = append(levels, l)
@@ -83,7 +84,7 @@ func (s *session) bankSurvey(ctx context.Context, flags *pflag.FlagSet, o survey
 	if o.plot != "" {
 		var out bytes.Buffer
 		if err := report.WriteSurvey(&out, strings.TrimPrefix(filepath.Ext(o.plot), "."), survey); err != nil {
-			return usagef("--plot: %w", err)
+			return fault.BadSetting("plot", "%w", err)
 		}
 		if err := writeReport("--plot", o.plot, out.Bytes()); err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -23,11 +24,11 @@ func (s *session) teamFlags(f *pflag.FlagSet) {
 func (t teamFlags) check() error {
 	switch {
 	case len(t.name) > 64:
-		return usagef("--team: %d bytes, want at most 64", len(t.name))
+		return fault.BadSetting("team", "%d bytes, want at most 64", len(t.name))
 	case t.name == "" && t.weight != 0 && t.weight != 1:
-		return usagef("--weight: it is a team's, and no --team is given")
+		return fault.BadSetting("weight", "it is a team's, and no --team is given")
 	case t.name != "" && !(t.weight >= 0.001 && t.weight <= 1000):
-		return usagef("--weight: %v, want 0.001 to 1000", t.weight)
+		return fault.BadSetting("weight", "%v, want 0.001 to 1000", t.weight)
 	}
 	return nil
 }

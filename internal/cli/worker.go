@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/paretopress/paretopress/internal/fault"
 )
 
 func (s *session) workerCommand() *cobra.Command {
@@ -40,10 +42,10 @@ nothing but the server's address and the store.`,
 // when its command ends and another takes it over, they follow it.
 func (s *session) runWorker(ctx context.Context, slots, threads int, wait bool) error {
 	if slots < 1 {
-		return usagef("--workers: %d, want at least 1", slots)
+		return fault.BadSetting("workers", "%d, want at least 1", slots)
 	}
 	if threads < 1 {
-		return usagef("--threads: %d, want at least 1", threads)
+		return fault.BadSetting("threads", "%d, want at least 1", threads)
 	}
 	if err := s.openStore(ctx, ""); err != nil {
 		return err

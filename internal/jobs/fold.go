@@ -1,8 +1,9 @@
 package jobs
 
 import (
-	"errors"
 	"slices"
+
+	"github.com/paretopress/paretopress/internal/fault"
 )
 
 // Values of Run.Fold.
@@ -24,11 +25,11 @@ func (j Run) foldable() bool {
 func (j Run) validateFold() error {
 	switch {
 	case j.Fold == FoldAuto && !j.foldable():
-		return errors.New("--fold: it is for GGUF files that --quant-method cd or gptq rounds")
+		return fault.Setting("fold", "it is for GGUF files that --quant-method cd or gptq rounds")
 	case j.Rotate && (!j.foldable() || j.Space != SpaceQuant):
-		return errors.New("--rotate: it is for GGUF files of --space quant that --quant-method cd or gptq rounds")
+		return fault.Setting("rotate", "it is for GGUF files of --space quant that --quant-method cd or gptq rounds")
 	case j.Rotate && j.Heal != "":
-		return errors.New("--rotate: such files cannot be healed; leave out one of --rotate and --heal")
+		return fault.Setting("rotate", "such files cannot be healed; leave out one of --rotate and --heal")
 	}
-	return oneOf("--fold", j.Fold, "", FoldAuto, FoldNone)
+	return oneOf("fold", j.Fold, "", FoldAuto, FoldNone)
 }

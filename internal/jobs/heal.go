@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/search"
 )
 
@@ -80,11 +81,11 @@ func (j Run) validateHealing() error {
 	}
 	if t, err := search.ParseTarget(j.Heal); err == nil && t.Kind == search.TargetSize {
 		if _, err := ParseSize(strings.TrimPrefix(j.Heal, search.TargetSize+"=")); err != nil {
-			return fmt.Errorf("--heal: %w", err)
+			return fault.Setting("heal", "%w", err)
 		}
 		return nil
 	}
-	return oneOf("--heal", j.Heal, HealBest, HealFront, search.TargetSize+"=VALUE")
+	return oneOf("heal", j.Heal, HealBest, HealFront, search.TargetSize+"=VALUE")
 }
 
 // Healing returns the training that heals a point of the run. config is the file with the levels of

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/search"
 )
@@ -133,22 +134,22 @@ func (j Run) validateMemory() error {
 		return nil
 	}
 	if bytes, err := ParseSize(j.Memory); err != nil {
-		return fmt.Errorf("--memory: %w", err)
+		return fault.Setting("memory", "%w", err)
 	} else if bytes == 0 {
-		return fmt.Errorf("--memory: %s, want more, such as 8GB", j.Memory)
+		return fault.Setting("memory", "%s, want more, such as 8GB", j.Memory)
 	}
 	if j.Context != "" {
 		if _, err := ParseContext(j.Context); err != nil {
-			return fmt.Errorf("--context: %w", err)
+			return fault.Setting("context", "%w", err)
 		}
 	}
 	switch {
 	case j.Target != "" || len(j.Sizes) > 0:
-		return errors.New("--memory: the weights get what cache and buffers leave of it; leave out --size, --target and --write")
+		return fault.Setting("memory", "the weights get what cache and buffers leave of it; leave out --size, --target and --write")
 	case j.Deployable != DeployableGGUF && j.Deployable != DeployableVLLM || !j.Quantizes() || j.Method != MethodGuided:
-		return fmt.Errorf("--memory: it is shared out for --deployable %s or %s and --space %s or %s, by --method %s", DeployableGGUF, DeployableVLLM, SpaceQuant, SpaceJoint, MethodGuided)
+		return fault.Setting("memory", "it is shared out for --deployable %s or %s and --space %s or %s, by --method %s", DeployableGGUF, DeployableVLLM, SpaceQuant, SpaceJoint, MethodGuided)
 	case j.Heal != "" && j.HealMethod != "scales":
-		return fmt.Errorf("--heal-method: %s leaves an adapter beside the weights, for which --memory has no room; take scales", j.HealMethod)
+		return fault.Setting("heal-method", "%s leaves an adapter beside the weights, for which --memory has no room; take scales", j.HealMethod)
 	}
 	return nil
 }

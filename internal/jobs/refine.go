@@ -2,9 +2,10 @@ package jobs
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
+
+	"github.com/paretopress/paretopress/internal/fault"
 )
 
 // Values of Run.Refine beside a number of tokens.
@@ -54,10 +55,10 @@ func (j Run) validateRefining() error {
 		return nil
 	}
 	if n, err := ParseTokens(j.Refine); j.Refine != RefineAuto && (err != nil || n < int64(j.SeqLen) || n > MostRefineTokens) {
-		return fmt.Errorf("--refine: %q is not %s, %s or a number of tokens from %d to 1M, such as 64k", j.Refine, RefineAuto, RefineNone, j.SeqLen)
+		return fault.Setting("refine", "%q is not %s, %s or a number of tokens from %d to 1M, such as 64k", j.Refine, RefineAuto, RefineNone, j.SeqLen)
 	}
 	if err := j.refinable(); err != nil {
-		return fmt.Errorf("--refine: %w", err)
+		return fault.Setting("refine", "%w", err)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
 )
@@ -392,7 +393,7 @@ const OwnWindows = 128
 // needsText returns an error if a job that writes no text of its own names none.
 func needsText(model, text string) error {
 	if text == "" && model != Builtin {
-		return fmt.Errorf("--text: model %s needs a text", model)
+		return fault.Setting("text", "model %s needs a text", model)
 	}
 	return nil
 }
@@ -401,11 +402,11 @@ func needsText(model, text string) error {
 func validateText(model string, seqLen, maxWindows int) error {
 	switch {
 	case model == "":
-		return errors.New("--model: no model given")
+		return fault.Setting("model", "no model given")
 	case seqLen < 2:
-		return fmt.Errorf("--seq-len: %d, want at least 2 tokens", seqLen)
+		return fault.Setting("seq-len", "%d, want at least 2 tokens", seqLen)
 	case maxWindows < 0:
-		return fmt.Errorf("--max-windows: %d is negative", maxWindows)
+		return fault.Setting("max-windows", "%d is negative", maxWindows)
 	}
 	return nil
 }
@@ -418,73 +419,73 @@ func (j Run) Validate() error {
 	}
 	switch {
 	case !slices.Contains([]string{"", CalibrateDense, CalibrateSequential}, j.Calibrate):
-		return fmt.Errorf("--calibrate: %q is neither dense nor sequential", j.Calibrate)
+		return fault.Setting("calibrate", "%q is neither dense nor sequential", j.Calibrate)
 	case j.CalibrationTokens < 1:
-		return fmt.Errorf("--calibration-tokens: %d, want at least 1", j.CalibrationTokens)
+		return fault.Setting("calibration-tokens", "%d, want at least 1", j.CalibrationTokens)
 	case j.Time < 0:
-		return fmt.Errorf("--time: %v is negative", j.Time)
+		return fault.Setting("time", "%v is negative", j.Time)
 	case j.Budget < 1:
-		return fmt.Errorf("--budget: %d, want at least 1 token", j.Budget)
+		return fault.Setting("budget", "%d, want at least 1 token", j.Budget)
 	case j.Workers < 1:
-		return fmt.Errorf("--workers: %d, want at least 1", j.Workers)
+		return fault.Setting("workers", "%d, want at least 1", j.Workers)
 	}
-	if err := oneOf("--method", j.Method, MethodGuided, MethodEvoPress, MethodNSGA2, MethodLINAS, MethodRandom); err != nil {
+	if err := oneOf("method", j.Method, MethodGuided, MethodEvoPress, MethodNSGA2, MethodLINAS, MethodRandom); err != nil {
 		return err
 	}
 	if err := j.validateObjectives(); err != nil {
 		return err
 	}
-	if err := oneOf("--schedule", j.Schedule, ScheduleScaled, SchedulePublished); err != nil {
+	if err := oneOf("schedule", j.Schedule, ScheduleScaled, SchedulePublished); err != nil {
 		return err
 	}
 	if (j.Method == MethodNSGA2 || j.Method == MethodLINAS) && j.Target != "" {
-		return fmt.Errorf("--target: method %s searches the whole front", j.Method)
+		return fault.Setting("target", "method %s searches the whole front", j.Method)
 	}
 	if j.Schedule == SchedulePublished && (j.Method != MethodEvoPress || j.Target == "" || j.Space == SpaceWidth) {
-		return fmt.Errorf("--schedule: %s is for method %s with a target, in a space that its authors searched", SchedulePublished, MethodEvoPress)
+		return fault.Setting("schedule", "%s is for method %s with a target, in a space that its authors searched", SchedulePublished, MethodEvoPress)
 	}
-	if err := oneOf("--evaluator", j.Evaluator, "", EvaluatorEngine, EvaluatorLlama); err != nil {
+	if err := oneOf("evaluator", j.Evaluator, "", EvaluatorEngine, EvaluatorLlama); err != nil {
 		return err
 	}
-	if err := oneOf("--numerics", j.Numerics, NumericsExact, NumericsFast); err != nil {
+	if err := oneOf("numerics", j.Numerics, NumericsExact, NumericsFast); err != nil {
 		return err
 	}
-	if err := oneOf("--space", j.Space, SpaceSparsity, SpaceQuant, SpaceDrop, SpaceWidth, SpaceJoint); err != nil {
+	if err := oneOf("space", j.Space, SpaceSparsity, SpaceQuant, SpaceDrop, SpaceWidth, SpaceJoint); err != nil {
 		return err
 	}
 	if j.Space == SpaceJoint && j.Method == MethodEvoPress {
-		return fmt.Errorf("--method: %s has no --space %s", MethodEvoPress, SpaceJoint)
+		return fault.Setting("method", "%s has no --space %s", MethodEvoPress, SpaceJoint)
 	}
 	for i, w := range j.Widths {
 		if j.Space != SpaceWidth || w < 1 || slices.Contains(j.Widths[:i], w) {
-			return fmt.Errorf("--widths: %v, want different numbers of channels, for --space %s", j.Widths, SpaceWidth)
+			return fault.Setting("widths", "%v, want different numbers of channels, for --space %s", j.Widths, SpaceWidth)
 		}
 	}
 	for i, g := range j.Groups {
 		if j.Space != SpaceWidth || g < 1 || slices.Contains(j.Groups[:i], g) {
-			return fmt.Errorf("--groups: %v, want different numbers of KV heads, for --space %s", j.Groups, SpaceWidth)
+			return fault.Setting("groups", "%v, want different numbers of KV heads, for --space %s", j.Groups, SpaceWidth)
 		}
 	}
 	if err := j.validateMemory(); err != nil {
 		return err
 	}
 	if j.Deployable != "" {
-		if err := oneOf("--deployable", j.Deployable, DeployableGGUF, DeployableVLLM, DeployableTransformers); err != nil {
+		if err := oneOf("deployable", j.Deployable, DeployableGGUF, DeployableVLLM, DeployableTransformers); err != nil {
 			return err
 		}
 		if !j.Quantizes() {
-			return fmt.Errorf("--deployable: %s formats save bytes only with --space %s or %s", j.Deployable, SpaceQuant, SpaceJoint)
+			return fault.Setting("deployable", "%s formats save bytes only with --space %s or %s", j.Deployable, SpaceQuant, SpaceJoint)
 		}
 		if j.Space == SpaceJoint && j.Deployable != DeployableGGUF {
-			return fmt.Errorf("--deployable: %s loads no model without single sub-blocks, as --space %s has", j.Deployable, SpaceJoint)
+			return fault.Setting("deployable", "%s loads no model without single sub-blocks, as --space %s has", j.Deployable, SpaceJoint)
 		}
 	}
 	if j.Imatrix != "" {
 		if !j.Quantizes() || j.Deployable != DeployableGGUF || j.QuantMethod != QuantImatrix {
-			return fmt.Errorf("--imatrix: it says enough for --deployable %s with --quant-method %s, and for nothing else", DeployableGGUF, QuantImatrix)
+			return fault.Setting("imatrix", "it says enough for --deployable %s with --quant-method %s, and for nothing else", DeployableGGUF, QuantImatrix)
 		}
 		if j.Calibrate == CalibrateSequential {
-			return fmt.Errorf("--imatrix: it takes the place of --calibrate %s", j.Calibrate)
+			return fault.Setting("imatrix", "it takes the place of --calibrate %s", j.Calibrate)
 		}
 	}
 	if err := cmp.Or(j.validateHealing(), j.validateRefining(), j.validateFold()); err != nil {
@@ -492,7 +493,7 @@ func (j Run) Validate() error {
 	}
 	switch j.Space {
 	case SpaceSparsity:
-		if err := oneOf("--sparsity-method", j.SparsityMethod, "sparsegpt", "wanda", "lowrank", "magnitude"); err != nil {
+		if err := oneOf("sparsity-method", j.SparsityMethod, "sparsegpt", "wanda", "lowrank", "magnitude"); err != nil {
 			return err
 		}
 		if j.SparsityPattern != "" {
@@ -502,7 +503,7 @@ func (j Run) Validate() error {
 			break
 		}
 		if s := j.SparsityStep; !(s >= 1.0/64 && s <= 0.25 || s >= 1 && s == math.Trunc(s) && s < 1<<40) {
-			return fmt.Errorf("--sparsity-step: %v, want a share of a module's weights from 1/64 to 0.25, or a whole number of weights", s)
+			return fault.Setting("sparsity-step", "%v, want a share of a module's weights from 1/64 to 0.25, or a whole number of weights", s)
 		}
 	case SpaceQuant, SpaceJoint:
 		if j.Deployable != "" {
@@ -512,44 +513,44 @@ func (j Run) Validate() error {
 			break
 		}
 		if j.QuantMethod == "" { // package level knows the methods
-			return errors.New("--quant-method: none is given")
+			return fault.Setting("quant-method", "none is given")
 		}
 		if len(j.Types) > 0 {
-			return fmt.Errorf("--types: %s are for a --deployable space", strings.Join(j.Types, ", "))
+			return fault.Setting("types", "%s are for a --deployable space", strings.Join(j.Types, ", "))
 		}
 		if j.Group < 1 {
-			return fmt.Errorf("--group: %d, want at least 1", j.Group)
+			return fault.Setting("group", "%d, want at least 1", j.Group)
 		}
 		if len(j.Bits) == 0 {
-			return errors.New("--bits: no bit width given")
+			return fault.Setting("bits", "no bit width given")
 		}
 		for i, b := range j.Bits {
 			if b < 2 || b > 8 {
-				return fmt.Errorf("--bits: %d, want 2 to 8", b)
+				return fault.Setting("bits", "%d, want 2 to 8", b)
 			}
 			if slices.Contains(j.Bits[:i], b) {
-				return fmt.Errorf("--bits: %d is given twice", b)
+				return fault.Setting("bits", "%d is given twice", b)
 			}
 		}
 	}
 	if len(j.Sizes) > 0 && (j.Deployable != DeployableGGUF || j.Target != "") {
-		return fmt.Errorf("--write: it is for --deployable %s without a target; --size has one size", DeployableGGUF)
+		return fault.Setting("write", "it is for --deployable %s without a target; --size has one size", DeployableGGUF)
 	}
 	for i, size := range j.Sizes {
 		bytes, err := search.ParseSize(size)
 		if err != nil {
-			return fmt.Errorf("--write: %w", err)
+			return fault.Setting("write", "%w", err)
 		}
 		if bytes < 1000 && i+1 < len(j.Sizes) { // no model is as small
-			return fmt.Errorf("--write: %s,%s is two sizes; if it is to be one, write %s.%s", size, j.Sizes[i+1], size, j.Sizes[i+1])
+			return fault.Setting("write", "%s,%s is two sizes; if it is to be one, write %s.%s", size, j.Sizes[i+1], size, j.Sizes[i+1])
 		}
 		if _, err := ParseSize(size); err != nil {
-			return fmt.Errorf("--write: %w", err)
+			return fault.Setting("write", "%w", err)
 		}
 	}
 	target, err := j.parseTarget()
 	if err == nil && j.Schedule == SchedulePublished && j.Space == SpaceDrop && target.Kind != search.TargetDrop {
-		return fmt.Errorf("--schedule: %s of space %s needs a target drop=VALUE", SchedulePublished, SpaceDrop)
+		return fault.Setting("schedule", "%s of space %s needs a target drop=VALUE", SchedulePublished, SpaceDrop)
 	}
 	return err
 }
@@ -570,23 +571,23 @@ func (j Run) validateObjectives() error {
 	}
 	known = append(known, objective.Error.Name)
 	for i, name := range j.Objectives {
-		if err := oneOf("--objectives", name, known...); err != nil {
+		if err := oneOf("objectives", name, known...); err != nil {
 			return err
 		}
 		if name == objective.Error.Name && j.Task == "" {
-			return fmt.Errorf("--objectives: %s needs --task", name)
+			return fault.Setting("objectives", "%s needs --task", name)
 		}
 		if slices.Contains(j.Objectives[:i], name) {
-			return fmt.Errorf("--objectives: %s is given twice", name)
+			return fault.Setting("objectives", "%s is given twice", name)
 		}
 	}
 	switch {
 	case len(j.Objectives) == 1:
-		return errors.New("--objectives: a front needs at least two")
+		return fault.Setting("objectives", "a front needs at least two")
 	case j.Timed() && j.Space != SpaceDrop && j.Space != SpaceWidth && !j.ByTypes():
-		return fmt.Errorf("--objectives: %s and %s are for --space %s and %s, and for GGUF files", objective.Prefill.Name, objective.Decode.Name, SpaceDrop, SpaceWidth)
+		return fault.Setting("objectives", "%s and %s are for --space %s and %s, and for GGUF files", objective.Prefill.Name, objective.Decode.Name, SpaceDrop, SpaceWidth)
 	case j.SpeedCommand != "" && !j.Timed():
-		return fmt.Errorf("--speed-command: measures %s and %s, and --objectives has neither", objective.Prefill.Name, objective.Decode.Name)
+		return fault.Setting("speed-command", "measures %s and %s, and --objectives has neither", objective.Prefill.Name, objective.Decode.Name)
 	}
 	return j.validateSpeed()
 }
@@ -605,30 +606,30 @@ func (j Run) validateTypes() error {
 			methods = append(methods, m.name)
 		}
 	}
-	if err := oneOf("--quant-method", j.QuantMethod, methods...); err != nil {
+	if err := oneOf("quant-method", j.QuantMethod, methods...); err != nil {
 		return err
 	}
 	if j.Group != 0 || len(j.Bits) > 0 {
 		return fmt.Errorf("--bits, --group: --deployable %s takes --types", j.Deployable)
 	}
 	if len(j.Types) == 0 {
-		return errors.New("--types: no type given")
+		return fault.Setting("types", "no type given")
 	}
 	for i, t := range j.Types {
 		if slices.Contains(j.Types[:i], t) {
-			return fmt.Errorf("--types: %s is given twice", t)
+			return fault.Setting("types", "%s is given twice", t)
 		}
 	}
 	return nil
 }
 
-// oneOf returns an error that names flag if v is none of the allowed values.
-func oneOf(flag, v string, allowed ...string) error {
+// oneOf returns an error that names the setting if v is none of the allowed values.
+func oneOf(key, v string, allowed ...string) error {
 	if slices.Contains(allowed, v) {
 		return nil
 	}
 	allowed = slices.DeleteFunc(allowed, func(s string) bool { return s == "" }) // the flag is not given
-	return fmt.Errorf("%s: %q is not %s", flag, v, strings.Join(allowed, " or "))
+	return fault.Setting(key, "%q is not %s", v, strings.Join(allowed, " or "))
 }
 
 // parseTarget parses the target of a run. It cannot check that the space reaches the target, since
@@ -642,7 +643,7 @@ func (j Run) parseTarget() (search.Target, error) {
 		_, err = ParseSize(strings.TrimPrefix(j.Target, search.TargetSize+"="))
 	}
 	if err != nil {
-		return t, fmt.Errorf("--target: %w", err)
+		return t, fault.Setting("target", "%w", err)
 	}
 	return t, nil
 }

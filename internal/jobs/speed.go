@@ -1,10 +1,10 @@
 package jobs
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/paretopress/paretopress/internal/device"
+	"github.com/paretopress/paretopress/internal/fault"
 )
 
 // Values of [Run.Device] beside the times of one.
@@ -28,18 +28,18 @@ func (j Run) validateSpeed() error {
 	}
 	switch wanted := j.Speed != 0 || j.Device != "" && j.Device != DeviceNone; {
 	case !(j.Speed >= 0 && j.Speed < 1e9):
-		return fmt.Errorf("--speed: %v, want a number of tokens a second", j.Speed)
+		return fault.Setting("speed", "%v, want a number of tokens a second", j.Speed)
 	case (j.Device == DeviceAny || j.Device == DeviceNone) && (j.Speed != 0 || j.Timed() && j.ByTypes()):
-		return fmt.Errorf("--device: %s has no speed; leave it out for this machine", j.Device)
+		return fault.Setting("device", "%s has no speed; leave it out for this machine", j.Device)
 	case wanted && !j.ByTypes():
 		return fmt.Errorf("%s is for GGUF files of --space %s", flag, SpaceQuant)
 	case wanted && j.Method != MethodGuided:
 		return fmt.Errorf("%s needs --method %s", flag, MethodGuided)
 	case j.SpeedCommand != "" && j.ByTypes():
-		return errors.New("--speed-command: the speed of types comes from --device")
+		return fault.Setting("speed-command", "the speed of types comes from --device")
 	case device.IsLine(j.Device):
 		if _, err := device.ParseLine(j.Device); err != nil {
-			return fmt.Errorf("--device: %w", err)
+			return fault.Setting("device", "%w", err)
 		}
 	}
 	return nil
@@ -52,7 +52,7 @@ func (j Run) DeviceTable() (device.Table, error) {
 		return device.Any(), nil
 	}
 	if !device.IsLine(j.Device) {
-		return device.Table{}, errors.New("--device: the job has no times of types; run --dry-run prints it with them")
+		return device.Table{}, fault.Setting("device", "the job has no times of types; run --dry-run prints it with them")
 	}
 	return device.ParseLine(j.Device)
 }

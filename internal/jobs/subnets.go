@@ -1,11 +1,11 @@
 package jobs
 
 import (
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
@@ -135,7 +135,7 @@ func (j Subnets) Validate() error {
 		return err
 	}
 	if _, err := ParseSize(j.Size); err != nil {
-		return fmt.Errorf("--size: %w", err)
+		return fault.Setting("size", "%w", err)
 	}
 	for _, s := range j.Plan("/") {
 		var err error

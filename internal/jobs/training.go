@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/paretopress/paretopress/internal/fault"
 )
 
 // Objectives of a training.
@@ -163,44 +165,44 @@ func (j Training) Validate() error {
 	}
 	switch {
 	case j.Steps < 1:
-		return fmt.Errorf("--steps: %d, want at least 1", j.Steps)
+		return fault.Setting("steps", "%d, want at least 1", j.Steps)
 	case j.Batch < 1 || j.Batch > 1<<16:
-		return fmt.Errorf("--batch: %d, want 1 to %d", j.Batch, 1<<16)
+		return fault.Setting("batch", "%d, want 1 to %d", j.Batch, 1<<16)
 	case j.Accumulation < 1 || j.Accumulation > 1<<16:
-		return fmt.Errorf("--accumulation: %d, want 1 to %d", j.Accumulation, 1<<16)
+		return fault.Setting("accumulation", "%d, want 1 to %d", j.Accumulation, 1<<16)
 	case j.Density != 0 && j.Params != 0:
 		return errors.New("--density, --params: give one of them")
 	case math.IsNaN(j.Temperature) || j.Temperature < 0 || j.Temperature > 100:
-		return fmt.Errorf("--temperature: %v, want 0 to 100", j.Temperature)
+		return fault.Setting("temperature", "%v, want 0 to 100", j.Temperature)
 	}
 	if j.Support == SupportFree && j.Size == "" {
-		return fmt.Errorf("--support: %s needs --size, the maximum size of the model with its regrown weights, such as 90MB", SupportFree)
+		return fault.Setting("support", "%s needs --size, the maximum size of the model with its regrown weights, such as 90MB", SupportFree)
 	}
 	if j.Size != "" {
 		if j.Support != SupportFree {
-			return fmt.Errorf("--size: it needs --support %s", SupportFree)
+			return fault.Setting("size", "it needs --support %s", SupportFree)
 		}
 		if size, err := ParseSize(j.Size); err != nil {
-			return fmt.Errorf("--size: %w", err)
+			return fault.Setting("size", "%w", err)
 		} else if size < 1 {
-			return fmt.Errorf("--size: %q is not a size such as 90MB", j.Size)
+			return fault.Setting("size", "%q is not a size such as 90MB", j.Size)
 		}
 	}
 	switch {
 	case j.Subnets != "" && (j.Config != "" || j.HasInstructions()):
-		return errors.New("--subnets: their training takes a dense model and a plain text")
+		return fault.Setting("subnets", "their training takes a dense model and a plain text")
 	case j.Subnets == "" && j.Smallest != 0:
-		return errors.New("--smallest: it is a size among --subnets")
+		return fault.Setting("smallest", "it is a size among --subnets")
 	case j.Smallest != 0 && !(j.Smallest > 0 && j.Smallest < 1):
-		return fmt.Errorf("--smallest: %v, want a fraction between 0 and 1", j.Smallest)
+		return fault.Setting("smallest", "%v, want a fraction between 0 and 1", j.Smallest)
 	}
-	if err := oneOf("--part", j.Part, PartAll, PartCalibration); err != nil {
+	if err := oneOf("part", j.Part, PartAll, PartCalibration); err != nil {
 		return err
 	}
-	if err := oneOf("--numerics", j.Numerics, NumericsExact, NumericsFast); err != nil {
+	if err := oneOf("numerics", j.Numerics, NumericsExact, NumericsFast); err != nil {
 		return err
 	}
-	return oneOf("--objective", j.Objective, ObjectiveKL, ObjectiveNLL)
+	return oneOf("objective", j.Objective, ObjectiveKL, ObjectiveNLL)
 }
 
 // ErrOwnTeacher is the error of a distillation of a model from itself.

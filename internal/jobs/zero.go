@@ -1,6 +1,8 @@
 package jobs
 
-import "fmt"
+import (
+	"github.com/paretopress/paretopress/internal/fault"
+)
 
 // wants has the numbers that a key can have, for each key whose zero field means its default.
 var wants = map[string]string{
@@ -36,7 +38,7 @@ var wants = map[string]string{
 // get the default instead. The error names the flag and its range.
 func CheckZero(key string) error {
 	if want, ok := wants[key]; ok {
-		return fmt.Errorf("--%s: 0, want %s", key, want)
+		return fault.Setting(key, "0, want %s", want)
 	}
 	return nil
 }
