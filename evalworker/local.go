@@ -1,8 +1,11 @@
 package evalworker
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"path/filepath"
+	"time"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -13,11 +16,27 @@ import (
 // RunLocal does a run in this process, without Temporal, up to its report; [Workbench.WriteFiles]
 // then writes the job's files. It resumes the run if the folder has one. budget is in tokens; 0
 // means the job's budget. report may be nil.
+//
+// A job.yaml that is written by hand has the defaults of the first version, such as rounding by
+// gptq. New programs should call Compress in the root of this module.
 func RunLocal(ctx context.Context, folder string, budget int64, o Options, report func(activity string, p payload.Progress)) (payload.ReportResult, error) {
 	w := NewWorkbench(o)
 	defer w.Close() // all results are stored already
 	l := &local{bench: w, folder: folder, report: report}
-	return l.run(ctx, budget)
+	job, err := jobs.ReadRun(folder)
+	if err != nil {
+		return payload.ReportResult{}, err
+	}
+	in := RunInput(folder, "", job)
+	in.Budget, in.Time = cmp.Or(budget, in.Budget), 0
+	return l.run(ctx, in)
+}
+
+// Run does in this process, without Temporal, what the workflow [workflows.Compress] does with the
+// same input, and writes the same files. It resumes the run if the folder has one. report is told
+// the progress of each activity, from any goroutine; it may be nil.
+func (w *Workbench) Run(ctx context.Context, in payload.RunInput, report func(activity string, p payload.Progress)) (payload.ReportResult, error) {
+	return (&local{bench: w, folder: in.Folder, report: report, writes: true}).run(ctx, in)
 }
 
 // local is a run without Temporal.
@@ -25,6 +44,10 @@ type local struct {
 	bench  *Workbench
 	folder string
 	report func(activity string, p payload.Progress)
+	writes bool // the job's files, and why the search has ended
+
+	picked bool // the run has an answer at any time
+	files  int  // that the job ends with
 }
 
 // reporter returns the Reporter for an activity.
@@ -36,24 +59,32 @@ func (l *local) reporter(name string) Reporter {
 	}
 }
 
-func (l *local) run(ctx context.Context, budget int64) (payload.ReportResult, error) {
-	job, err := jobs.ReadRun(l.folder)
-	if err != nil {
-		return payload.ReportResult{}, err
-	}
-	if budget == 0 {
-		budget = job.Budget
-	}
+func (l *local) run(ctx context.Context, in payload.RunInput) (payload.ReportResult, error) {
 	at, err := l.prepare(ctx)
 	if err != nil {
 		return payload.ReportResult{}, err
 	}
-	at, err = l.search(ctx, at, budget, func(int, payload.AdvanceResult) error { return nil })
-	if err != nil {
+	if in.Quick && l.picked {
+		return l.conclude(ctx, payload.ReportInput{Step: -1, Partial: true, Ended: payload.EndedQuick})
+	}
+	l.early(ctx)
+	began, ended, limit := time.Now(), "", in.Time
+	if in.Refine {
+		limit /= payload.SearchShare
+	}
+	errLate := errors.New(payload.EndedTime)
+	at, err = l.search(ctx, at, in.Budget, func(_ int, adv payload.AdvanceResult) error {
+		if ended = adv.Ended; in.Time > 0 && !adv.Done && time.Since(began) > limit {
+			ended = payload.EndedTime
+			return errLate
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, errLate) {
 		return payload.ReportResult{}, err
 	}
-	if job.Refines() {
-		if err := l.refine(ctx); err != nil {
+	if l.early(ctx); in.Refine {
+		if err := l.refine(ctx, began, in.Time); err != nil {
 			return payload.ReportResult{}, err
 		}
 	}
@@ -69,12 +100,32 @@ func (l *local) run(ctx context.Context, budget int64) (payload.ReportResult, er
 			return payload.ReportResult{}, err
 		}
 	}
-	if job.Heal != "" {
+	if in.Heal != "" {
 		if err := l.heal(ctx, at); err != nil {
 			return payload.ReportResult{}, err
 		}
 	}
-	return l.bench.Report(ctx, payload.ReportInput{Folder: l.folder, Step: at}, l.reporter(workflows.ActivityReport))
+	if !l.writes {
+		ended = ""
+	}
+	return l.conclude(ctx, payload.ReportInput{Step: at, Ended: ended})
+}
+
+// conclude reports, and writes the files that the report names.
+func (l *local) conclude(ctx context.Context, in payload.ReportInput) (payload.ReportResult, error) {
+	in.Folder = l.folder
+	report, err := l.bench.Report(ctx, in, l.reporter(workflows.ActivityReport))
+	if err == nil && l.writes && l.files > 0 {
+		_, err = l.bench.WriteFiles(ctx, payload.WriteFilesInput{Folder: l.folder}, l.reporter(workflows.ActivityWriteFiles))
+	}
+	return report, err
+}
+
+// early writes the files of the best candidates so far, for whoever ends the run before its time.
+func (l *local) early(ctx context.Context) {
+	if l.writes && l.picked && l.files > 0 {
+		_, _ = l.conclude(ctx, payload.ReportInput{Step: -1, Partial: true}) // the end of the run tries again, and fails
+	}
 }
 
 // prepare prepares the folder and the bank, and returns the last step of the log whose candidates
@@ -87,6 +138,7 @@ func (l *local) prepare(ctx context.Context) (step int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	l.picked, l.files = p.Picks, p.Files
 	if err := l.build(ctx, p.Ranges, payload.BuildLevelsInput{}); err != nil {
 		return 0, err
 	}
@@ -138,16 +190,30 @@ func (l *local) search(ctx context.Context, step int, budget int64, advanced fun
 	}
 }
 
-// refine refines the answers once.
-func (l *local) refine(ctx context.Context) error {
+// refine refines the answers, and again on more text while a time lasts that counts from began; 0
+// is none.
+func (l *local) refine(ctx context.Context, began time.Time, limit time.Duration) error {
 	ask := payload.PlanRefiningInput{Folder: l.folder}
 	for {
+		if limit > 0 {
+			ask.Left = max(1, limit-time.Since(began))
+		}
 		plan, err := l.bench.PlanRefining(ctx, ask, l.reporter(workflows.ActivityPlanRefining))
+		if err == nil && ask.Verdict != nil && ask.Verdict.Better() {
+			l.early(ctx)
+		}
 		if err != nil || plan.Next == nil {
 			return err
 		}
-		res, err := l.bench.Refine(ctx, payload.RefineInput{Folder: l.folder, Number: plan.Next.Number}, l.reporter(workflows.ActivityRefine))
-		if err != nil {
+		work, cancel := ctx, func() {}
+		if limit > 0 && !plan.Next.Fits {
+			work, cancel = context.WithDeadline(ctx, began.Add(limit))
+		}
+		res, err := l.bench.Refine(work, payload.RefineInput{Folder: l.folder, Number: plan.Next.Number}, l.reporter(workflows.ActivityRefine))
+		late := work.Err() != nil
+		if cancel(); err != nil && late {
+			return ctx.Err()
+		} else if err != nil {
 			return err
 		}
 		ask.Judged, ask.Verdict = plan.Next.Number, res.Verdict

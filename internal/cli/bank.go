@@ -15,6 +15,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -38,7 +39,7 @@ not built again, and a run of the same model, text and space finds them all.`,
 	}
 	build.Flags().SortFlags = false
 	jobFlags(build.Flags(), &job)
-	s.cache.flag(build.Flags())
+	memoryFlags(build.Flags(), &s.resolver.Cache)
 	for _, unused := range []string{"method", "schedule", "budget", "seed", "name", "held-out-text", "task", "heal", "heal-method", "heal-density", "heal-rank", "heal-learning-rate", "heal-steps"} {
 		if err := build.Flags().MarkHidden(unused); err != nil {
 			panic(err) // the flag was defined above
@@ -68,7 +69,7 @@ not built again, and a run of the same model, text and space finds them all.`,
 type bankJob struct {
 	folder   string
 	bench    *evalworker.Workbench
-	progress *progress
+	progress *ui.Progress
 }
 
 // newBankJob makes the job that flags describe.
@@ -85,17 +86,17 @@ func (s *session) newBankJob(ctx context.Context, flags *pflag.FlagSet) (*bankJo
 		os.RemoveAll(folder)
 		return nil, err
 	}
-	return &bankJob{folder, evalworker.NewWorkbench(evalworker.Options{Slots: 1, Cache: s.cache.size(), Hub: s.hub()}), s.newProgress()}, nil
+	return &bankJob{folder, evalworker.NewWorkbench(evalworker.Options{Slots: 1, Cache: s.resolver.Cache.Size(), Hub: s.resolver.Hub()}), s.NewProgress()}, nil
 }
 
 // reporter reports the progress of a step.
 func (b *bankJob) reporter(label string) evalworker.Reporter {
-	return func(now payload.Progress) { b.progress.report(label, now.Unit, now.Done, now.Total, now.Note) }
+	return func(now payload.Progress) { b.progress.Report(label, now.Unit, now.Done, now.Total, now.Note) }
 }
 
 // close removes the folder. The bank stays.
 func (b *bankJob) close() {
-	b.progress.close()
+	b.progress.Close()
 	b.bench.Close() // all levels are stored already
 	os.RemoveAll(b.folder)
 }
@@ -112,7 +113,7 @@ func (s *session) bankBuild(ctx context.Context, flags *pflag.FlagSet) error {
 	if err != nil {
 		return err
 	}
-	p.finish("prepare", prepared.Model+"; "+prepared.SpaceText)
+	p.Finish("prepare", prepared.Model+"; "+prepared.SpaceText)
 	sum := payload.BankResult{}
 	for _, r := range prepared.Ranges {
 		res, err := w.BuildLevels(ctx, payload.BuildLevelsInput{Folder: folder, From: r[0], To: r[1]}, reporter("bank"))
@@ -124,15 +125,15 @@ func (s *session) bankBuild(ctx context.Context, flags *pflag.FlagSet) error {
 		sum.Bytes += res.Bytes
 		sum.Reused += res.Reused
 	}
-	p.finish("bank", "")
-	if s.json {
-		return s.printJSON(map[string]any{"bank": prepared.BankDir, "id": prepared.BankID, "units": sum.Units, "levels": sum.Levels, "bytes": sum.Bytes, "reused": sum.Reused})
+	p.Finish("bank", "")
+	if s.JSON {
+		return s.PrintJSON(map[string]any{"bank": prepared.BankDir, "id": prepared.BankID, "units": sum.Units, "levels": sum.Levels, "bytes": sum.Bytes, "reused": sum.Reused})
 	}
 	if prepared.BankDir == "" {
-		fmt.Fprintln(s.Stdout, "this space needs no bank: its levels are made on the fly")
+		s.Printf("this space needs no bank: its levels are made on the fly\n")
 		return nil
 	}
-	fmt.Fprintf(s.Stdout, "bank    %s\nbuilt   %d levels of %d units, %s\n", prepared.BankDir, sum.Levels, sum.Units, megabytes(sum.Bytes))
+	s.Printf("bank    %s\nbuilt   %d levels of %d units, %s\n", prepared.BankDir, sum.Levels, sum.Units, ui.Megabytes(sum.Bytes))
 	return nil
 }
 
@@ -164,8 +165,8 @@ func (s *session) bankList(dir string) error {
 			weights += int64(u.Rows) * int64(u.Cols)
 		}
 	}
-	if s.json {
-		return s.printJSON(map[string]any{"bank": dir, "id": b.Header().ID(), "header": b.Header(), "bytes": bytes, "units": units})
+	if s.JSON {
+		return s.PrintJSON(map[string]any{"bank": dir, "id": b.Header().ID(), "header": b.Header(), "bytes": bytes, "units": units})
 	}
 	var rows [][]string
 	for _, u := range units {
@@ -174,9 +175,9 @@ func (s *session) bankList(dir string) error {
 			rows = append(rows, []string{u.Name, l.Name, strconv.FormatInt(l.Bytes, 10), fmt.Sprintf("%.3f", bits), l.Digest[:12]})
 		}
 	}
-	table(s.Stdout, []string{"UNIT", "LEVEL", ">BYTES", ">BITS/WEIGHT", "SHA-256"}, rows)
+	ui.Table(s.Stdout, []string{"UNIT", "LEVEL", ">BYTES", ">BITS/WEIGHT", "SHA-256"}, rows)
 	if weights > 0 {
-		fmt.Fprintf(s.Stdout, "%d units, %d levels, %s; as dense 16-bit copies they would take %s\n", len(units), levels, megabytes(bytes), megabytes(2*weights))
+		s.Printf("%d units, %d levels, %s; as dense 16-bit copies they would take %s\n", len(units), levels, ui.Megabytes(bytes), ui.Megabytes(2*weights))
 	}
 	return nil
 }
@@ -209,15 +210,15 @@ func (s *session) bankLevels() error {
 			all = append(all, r)
 		}
 	}
-	if s.json {
-		return s.printJSON(all)
+	if s.JSON {
+		return s.PrintJSON(all)
 	}
 	var rows [][]string
 	for _, r := range all {
 		rows = append(rows, []string{r.Level, fmt.Sprintf("%.3f", r.Bits), r.Needs, cmp.Or(r.Loaded, "as 16 bits"), r.Does})
 	}
-	table(s.Stdout, []string{"LEVEL", ">BITS/WEIGHT", "NEEDS", "LOADED BY", "WHAT IT IS"}, rows)
-	s.printf("bits per weight of a matrix of 4096 x 4096, in attention for 8 KV heads; names take other numbers; levels that need their inputs come from a bank\n")
+	ui.Table(s.Stdout, []string{"LEVEL", ">BITS/WEIGHT", "NEEDS", "LOADED BY", "WHAT IT IS"}, rows)
+	s.Printf("bits per weight of a matrix of 4096 x 4096, in attention for 8 KV heads; names take other numbers; levels that need their inputs come from a bank\n")
 	return nil
 }
 
@@ -227,21 +228,21 @@ func (s *session) bankVerify(ctx context.Context, dir string) error {
 		return err
 	}
 	defer b.Close()
-	p := s.newProgress()
+	p := s.NewProgress()
 	var checked int64
 	err = b.Verify(ctx, func(done, total int64) {
 		checked = total
-		p.report("verify", "bytes", done, total, "")
+		p.Report("verify", "bytes", done, total, "")
 	})
 	if err != nil {
-		p.close()
+		p.Close()
 		return err
 	}
-	p.finish("verify", "")
-	p.close()
-	if s.json {
-		return s.printJSON(map[string]any{"bank": dir, "id": b.Header().ID(), "bytes": checked, "ok": true})
+	p.Finish("verify", "")
+	p.Close()
+	if s.JSON {
+		return s.PrintJSON(map[string]any{"bank": dir, "id": b.Header().ID(), "bytes": checked, "ok": true})
 	}
-	fmt.Fprintf(s.Stdout, "%s: %s checked, every digest is right\n", dir, megabytes(checked))
+	s.Printf("%s: %s checked, every digest is right\n", dir, ui.Megabytes(checked))
 	return nil
 }

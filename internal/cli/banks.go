@@ -15,9 +15,11 @@ import (
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/rundir"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/ui"
 )
 
 // bankUse is a bank on disk, with the runs that have it.
@@ -33,7 +35,7 @@ type bankUse struct {
 
 // banks returns the banks in the folder for banks, the largest first.
 func (s *session) banks() ([]bankUse, error) {
-	dir, err := s.bankFolder("")
+	dir, err := s.resolver.BankFolder("")
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +59,7 @@ func (s *session) banks() ([]bankUse, error) {
 		at[path] = len(list)
 		list = append(list, n)
 	}
-	ids, folders, err := s.listRuns()
+	ids, folders, err := s.catalog.ListRuns()
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +77,7 @@ func (s *session) banks() ([]bankUse, error) {
 			u.Used = info.ModTime()
 		}
 		u.Runs = append(u.Runs, ids[i])
-		if row, err := readJobRow(ids[i], folder); err != nil || !row.done() {
+		if row, err := catalog.ReadRow(ids[i], folder); err != nil || !row.Done() {
 			u.Unfinished = append(u.Unfinished, ids[i])
 		}
 	}
@@ -89,8 +91,8 @@ func (s *session) listBanks() error {
 	if err != nil {
 		return err
 	}
-	if s.json {
-		return s.printJSON(list)
+	if s.JSON {
+		return s.PrintJSON(list)
 	}
 	var rows [][]string
 	var sum int64
@@ -100,14 +102,14 @@ func (s *session) listBanks() error {
 		if len(b.Unfinished) > 0 {
 			runs += fmt.Sprintf(", %d unfinished", len(b.Unfinished))
 		}
-		rows = append(rows, []string{filepath.Base(b.Bank), cmp.Or(b.Model, "model "+b.Digest[:min(12, len(b.Digest))]), megabytes(b.Bytes), b.Used.Format("2006-01-02 15:04"), runs})
+		rows = append(rows, []string{filepath.Base(b.Bank), cmp.Or(b.Model, "model "+b.Digest[:min(12, len(b.Digest))]), ui.Megabytes(b.Bytes), b.Used.Format("2006-01-02 15:04"), runs})
 	}
-	table(s.Stdout, []string{"BANK", "MODEL", ">SIZE", "LAST USE", "RUNS"}, rows)
+	ui.Table(s.Stdout, []string{"BANK", "MODEL", ">SIZE", "LAST USE", "RUNS"}, rows)
 	banks := "banks"
 	if len(list) == 1 {
 		banks = "bank"
 	}
-	s.printf("%d %s, %s; paretopress bank rm BANK removes one\n", len(list), banks, megabytes(sum))
+	s.Printf("%d %s, %s; paretopress bank rm BANK removes one\n", len(list), banks, ui.Megabytes(sum))
 	return nil
 }
 
@@ -160,12 +162,12 @@ func (s *session) removeBanks(names []string) error {
 		freed += b.Bytes
 		runs = append(runs, b.Runs...)
 	}
-	if s.json {
-		return s.printJSON(map[string]int64{"banks": int64(len(remove)), "freed": freed})
+	if s.JSON {
+		return s.PrintJSON(map[string]int64{"banks": int64(len(remove)), "freed": freed})
 	}
-	s.printf("%d banks removed, %s are free\n", len(remove), megabytes(freed))
+	s.Printf("%d banks removed, %s are free\n", len(remove), ui.Megabytes(freed))
 	if len(runs) > 0 {
-		s.say("export, eval and --resume build again what they need of %s", strings.Join(runs, ", "))
+		s.Say("export, eval and --resume build again what they need of %s", strings.Join(runs, ", "))
 	}
 	return nil
 }

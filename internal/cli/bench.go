@@ -17,6 +17,8 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -27,7 +29,7 @@ type benchOptions struct {
 	seqLen, windows, offspring int
 	seconds                    float64
 	threads                    int
-	cache                      cacheMemory
+	cache                      resolve.CacheMemory
 }
 
 // time returns the minimum duration of a measurement.
@@ -76,7 +78,7 @@ file for run --device.`,
 	f.IntVar(&o.windows, "windows", 4, "windows to score a candidate on")
 	f.IntVar(&o.offspring, "offspring", 16, "candidates to score together")
 	f.Float64Var(&o.seconds, "seconds", 1, "minimum duration of each measurement")
-	o.cache.flag(f)
+	memoryFlags(f, &o.cache)
 	s.llamaFlag(f)
 	cmd.AddCommand(s.benchSearchCommand())
 	return cmd
@@ -131,7 +133,7 @@ func (s *session) bench(ctx context.Context, o benchOptions) error {
 			return fault.BadSetting("text", "%w", err)
 		}
 	}
-	name, path, err := s.fetchModel(ctx, o.model)
+	name, path, err := s.resolver.FetchModel(ctx, o.model)
 	if err != nil {
 		return err
 	}
@@ -141,25 +143,25 @@ func (s *session) bench(ctx context.Context, o benchOptions) error {
 	}
 	defer func() { _ = ck.Close() }()
 
-	p := s.newProgress()
-	defer p.close()
+	p := s.NewProgress()
+	defer p.Close()
 	r := benchReport{CPU: cpuid.CPU.BrandName, Kernel: kernel.Active(), Threads: o.threads, Model: name, SeqLen: o.seqLen, Offspring: o.offspring}
 	if evaluator.InEngine(ck.Config()) {
 		if err := s.benchEngine(ctx, ck.Config(), path, o, p, &r); err != nil {
 			return err
 		}
 	}
-	r.Llama, err = s.benchLlama(ctx, ck, o, func(note string) { p.report("llama.cpp", "devices", 0, 0, note) })
+	r.Llama, err = s.benchLlama(ctx, ck, o, func(note string) { p.Report("llama.cpp", "devices", 0, 0, note) })
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if err != nil {
-		r.NoLlama = oneLine(err)
+		r.NoLlama = ui.OneLine(err)
 	}
-	p.finish("llama.cpp", "")
-	p.close()
-	if s.json {
-		return s.printJSON(r)
+	p.Finish("llama.cpp", "")
+	p.Close()
+	if s.JSON {
+		return s.PrintJSON(r)
 	}
 	if len(r.Numerics) > 0 {
 		s.printBench(r)
@@ -169,18 +171,18 @@ func (s *session) bench(ctx context.Context, o benchOptions) error {
 }
 
 // benchEngine measures the engine and its kernels.
-func (s *session) benchEngine(ctx context.Context, config model.Config, path string, o benchOptions, p *progress, r *benchReport) error {
+func (s *session) benchEngine(ctx context.Context, config model.Config, path string, o benchOptions, p *ui.Progress, r *benchReport) error {
 	in := speed.BenchInput{Model: path, Text: o.text, SeqLen: o.seqLen, Windows: o.windows, Offspring: o.offspring, Time: o.time(), Resident: residentMemory}
-	speeds, err := speed.Bench(ctx, in, evaluator.Options{Threads: o.threads, Cache: o.cache.size()},
-		func(now payload.Progress) { p.report("evaluation", now.Unit, now.Done, now.Total, now.Note) })
+	speeds, err := speed.Bench(ctx, in, evaluator.Options{Threads: o.threads, Cache: o.cache.Size()},
+		func(now payload.Progress) { p.Report("evaluation", now.Unit, now.Done, now.Total, now.Note) })
 	if err != nil {
 		return err
 	}
-	p.finish("evaluation", "")
+	p.Finish("evaluation", "")
 	r.PeakRSS = peakRSS()
 	for i, v := range speeds {
 		done, total := int64(i), int64(len(speeds))
-		n, err := kernels(ctx, config, v.Numerics, o, func(note string) { p.report("kernels", "numerics", done, total, note) })
+		n, err := kernels(ctx, config, v.Numerics, o, func(note string) { p.Report("kernels", "numerics", done, total, note) })
 		if err != nil {
 			return err
 		}
@@ -188,13 +190,13 @@ func (s *session) benchEngine(ctx context.Context, config model.Config, path str
 		n.Unit, n.Level, n.Decode, n.Resident = v.Unit, v.Level, v.Decode.Seconds(), v.Resident
 		r.Windows, r.Numerics = v.Windows, append(r.Numerics, n)
 	}
-	p.finish("kernels", "")
+	p.Finish("kernels", "")
 	return nil
 }
 
 // printBench prints the report as tables.
 func (s *session) printBench(r benchReport) {
-	fmt.Fprintf(s.Stdout, "%s, %s kernels, threads: %d\n\n", r.CPU, r.Kernel, r.Threads)
+	s.Printf("%s, %s kernels, threads: %d\n\n", r.CPU, r.Kernel, r.Threads)
 	all := r.Threads > 1
 	heads := []string{"GFLOP/S", "MODULES", "M,N,K", ">1 THREAD", ">OF PEAK"}
 	if all {
@@ -215,13 +217,13 @@ func (s *session) printBench(r benchReport) {
 			rows = append(rows, row)
 		}
 	}
-	table(s.Stdout, heads, rows)
-	fmt.Fprintf(s.Stdout, "\n%s, candidates scored on %d tokens in windows of %d\n\n", r.Model, r.Windows*r.SeqLen, r.SeqLen)
+	ui.Table(s.Stdout, heads, rows)
+	s.Printf("\n%s, candidates scored on %d tokens in windows of %d\n\n", r.Model, r.Windows*r.SeqLen, r.SeqLen)
 	resident := func(n benchNumerics) string {
 		if n.Resident == 0 {
 			return ""
 		}
-		return megabytes(n.Resident)
+		return ui.Megabytes(n.Resident)
 	}
 	heads, rows = []string{"TOKENS/S"}, nil
 	for _, n := range r.Numerics {
@@ -249,8 +251,8 @@ func (s *session) printBench(r benchReport) {
 		}
 		rows = append(rows, row)
 	}
-	table(s.Stdout, heads, rows)
-	fmt.Fprintf(s.Stdout, "peak memory of all this: %s\n", megabytes(r.PeakRSS))
+	ui.Table(s.Stdout, heads, rows)
+	s.Printf("peak memory of all this: %s\n", ui.Megabytes(r.PeakRSS))
 }
 
 // residentMemory returns the resident memory of this process in bytes, or 0 if the system does not

@@ -8,6 +8,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	library "github.com/paretopress/paretopress/internal/llama"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -32,7 +33,7 @@ func (s *session) benchLlama(ctx context.Context, ck *model.Checkpoint, o benchO
 	if !library.Loads {
 		return nil, library.ErrStatic
 	}
-	folders, err := library.Find(s.llama, s.Getenv)
+	folders, err := library.Find(s.resolver.Llama, s.Getenv)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +43,7 @@ func (s *session) benchLlama(ctx context.Context, ck *model.Checkpoint, o benchO
 		l := benchLibrary{Folder: dir}
 		child, err := library.Start(ctx, dir)
 		if err != nil {
-			l.Error = oneLine(err)
+			l.Error = ui.OneLine(err)
 			all = append(all, l)
 			continue
 		}
@@ -53,7 +54,7 @@ func (s *session) benchLlama(ctx context.Context, ck *model.Checkpoint, o benchO
 			if !measured {
 				report(d.Name)
 				if device.NLL, err = llamaSpeed(ctx, ck, llama.Options{Folder: dir, Device: d.Name, Getenv: s.Getenv}, o); err != nil {
-					device.Error = oneLine(err)
+					device.Error = ui.OneLine(err)
 				}
 			}
 			l.Devices = append(l.Devices, device)
@@ -93,20 +94,20 @@ func llamaSpeed(ctx context.Context, ck *model.Checkpoint, device llama.Options,
 // printLlama prints the installations of llama.cpp, or why there is none.
 func (s *session) printLlama(all []benchLibrary, none string) {
 	if none != "" {
-		s.printf("\n%s\n", none)
+		s.Printf("\n%s\n", none)
 	}
 	for _, l := range all {
-		s.printf("\nllama.cpp  %s  %s\n", l.Folder, l.Version+l.Error)
+		s.Printf("\nllama.cpp  %s  %s\n", l.Folder, l.Version+l.Error)
 		var rows [][]string
 		for _, d := range l.Devices {
 			speed := d.Error
 			if d.NLL > 0 {
 				speed = fmt.Sprintf("%.0f", d.NLL)
 			}
-			rows = append(rows, []string{d.Name, d.Description, megabytes(d.Free), megabytes(d.Total), speed})
+			rows = append(rows, []string{d.Name, d.Description, ui.Megabytes(d.Free), ui.Megabytes(d.Total), speed})
 		}
 		if len(rows) > 0 {
-			table(s.Stdout, []string{"DEVICE", "", ">FREE", ">MEMORY", ">TOKENS/S"}, rows)
+			ui.Table(s.Stdout, []string{"DEVICE", "", ">FREE", ">MEMORY", ">TOKENS/S"}, rows)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/report"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -50,7 +51,7 @@ at 2.5 bits per weight.`,
 	f.IntVar(&o.heldOut, "held-out-windows", 24, "windows to measure the answers on")
 	f.StringVar(&o.plot, "plot", "", "file for a plot: .svg, .png or .pdf")
 	jobFlags(f, &job)
-	s.cache.flag(f)
+	memoryFlags(f, &s.resolver.Cache)
 	return cmd
 }
 
@@ -87,8 +88,8 @@ func (s *session) benchSearch(ctx context.Context, flags *pflag.FlagSet, o searc
 	}
 	defer os.RemoveAll(dir) // temporary, and the system clears it in the end
 	marks := []int64{job.Budget / 8, job.Budget / 4, job.Budget / 2, job.Budget}
-	p := s.newProgress()
-	defer p.close()
+	p := s.NewProgress()
+	defer p.Close()
 	var curves []searchCurve
 	var uniform evalworker.SearchPoint
 	for _, method := range o.methods {
@@ -100,23 +101,23 @@ func (s *session) benchSearch(ctx context.Context, flags *pflag.FlagSet, o searc
 				return err
 			}
 			label := fmt.Sprintf("%s %d", method, run.Seed)
-			points, baseline, err := evalworker.BenchSearch(ctx, folder, marks, o.heldOut, evalworker.Options{Slots: run.Workers, Cache: s.cache.size()},
-				func(activity string, now payload.Progress) { p.report(label, now.Unit, now.Done, now.Total, activity) })
+			points, baseline, err := evalworker.BenchSearch(ctx, folder, marks, o.heldOut, evalworker.Options{Slots: run.Workers, Cache: s.resolver.Cache.Size()},
+				func(activity string, now payload.Progress) { p.Report(label, now.Unit, now.Done, now.Total, activity) })
 			if err != nil {
 				return err
 			}
-			p.finish(label, "")
+			p.Finish(label, "")
 			curves, uniform = append(curves, searchCurve{method, run.Seed, points}), baseline
 		}
 	}
-	p.close()
+	p.Close()
 	if o.plot != "" {
 		if err := writeSearchPlot(o.plot, job, curves); err != nil {
 			return err
 		}
 	}
-	if s.json {
-		return s.printJSON(struct {
+	if s.JSON {
+		return s.PrintJSON(struct {
 			Target  string                 `json:"target"`
 			Curves  []searchCurve          `json:"curves"`
 			Uniform evalworker.SearchPoint `json:"uniform"`
@@ -142,7 +143,7 @@ func (c searchCurve) after(tokens int64) evalworker.SearchPoint {
 func (s *session) printSearchBench(o searchBenchFlags, marks []int64, curves []searchCurve, uniform evalworker.SearchPoint) {
 	head := []string{"METHOD", ">FIRST"}
 	for _, m := range marks {
-		head = append(head, ">"+count(m))
+		head = append(head, ">"+ui.Count(m))
 	}
 	var rows [][]string
 	for _, method := range o.methods {
@@ -163,8 +164,8 @@ func (s *session) printSearchBench(o searchBenchFlags, marks []int64, curves []s
 		}
 		rows = append(rows, append(row, fmt.Sprintf("%.0f s", sums[len(sums)-1]/float64(o.seeds))))
 	}
-	table(s.Stdout, append(head, ">TIME"), rows)
-	s.printf("uniform %.4f\nKL from the original model on held-out text, nats per token, after so many tokens of candidates: means over %d seeds\n", uniform.KL.Value, o.seeds)
+	ui.Table(s.Stdout, append(head, ">TIME"), rows)
+	s.Printf("uniform %.4f\nKL from the original model on held-out text, nats per token, after so many tokens of candidates: means over %d seeds\n", uniform.KL.Value, o.seeds)
 }
 
 // writeSearchPlot writes a plot of the curves.

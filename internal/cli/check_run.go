@@ -7,8 +7,11 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/results"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/report"
 )
 
@@ -24,7 +27,7 @@ func (r checkedRun) original() string { return cmp.Or(r.job.Teacher, r.job.Model
 // checkedRun returns the files that the arguments of check name, and their run if they name one or
 // lie in its folder. Files of no run need a teacher.
 func (s *session) checkedRun(args []string, teacher bool) (run *checkedRun, files []string, err error) {
-	folder, notRun := s.findRun(args[0])
+	folder, notRun := s.catalog.FindRun(args[0])
 	if notRun != nil {
 		if files = args; teacher {
 			return nil, files, nil
@@ -39,7 +42,7 @@ func (s *session) checkedRun(args []string, teacher bool) (run *checkedRun, file
 	switch {
 	case notRun == nil && err != nil:
 		return nil, nil, err
-	case notRun != nil && !exists(args[0]) && filepath.Ext(args[0]) != ".gguf":
+	case notRun != nil && !catalog.Exists(args[0]) && filepath.Ext(args[0]) != ".gguf":
 		return nil, nil, notRun
 	case notRun != nil && err != nil:
 		return nil, nil, fault.BadSetting("teacher", "name the original of %s, such as hf:owner/name or a GGUF file in 16 bits", args[0])
@@ -61,7 +64,7 @@ func (s *session) checkedRun(args []string, teacher bool) (run *checkedRun, file
 
 // keepChecks puts the results for a run's own files into its report. The check has its result even if
 // that fails.
-func (s *session) keepChecks(folder string, r checkReport) {
+func (s *session) keepChecks(folder string, r resolve.CheckReport) {
 	f, err := front.Read(folder)
 	checks := map[string]report.Check{}
 	for _, file := range r.Files {
@@ -76,6 +79,6 @@ func (s *session) keepChecks(folder string, r checkReport) {
 		err = results.AddChecks(folder, checks)
 	}
 	if err != nil {
-		s.say("warning the report lacks this check: %s", oneLine(err))
+		s.Say("warning the report lacks this check: %s", ui.OneLine(err))
 	}
 }

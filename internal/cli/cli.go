@@ -2,30 +2,22 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
-	"os"
-	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-	"go.temporal.io/api/serviceerror"
-	"golang.org/x/term"
 
-	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
-	"github.com/paretopress/paretopress/evalworker/remote"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/kernel"
-	library "github.com/paretopress/paretopress/internal/llama"
-	"github.com/paretopress/paretopress/internal/metrics"
-	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/internal/launch"
+	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/summary"
+	"github.com/paretopress/paretopress/internal/ui"
 )
 
 // Options are the arguments and the environment of a command line.
@@ -36,63 +28,36 @@ type Options struct {
 	Getenv         func(string) string
 }
 
-// session is one call of the program: its options and the flags that every command has.
+// session is one call of the program. Flags are bound to the fields of its parts.
 type session struct {
-	Options
-	terminal   bool // stderr is a terminal that may be drawn on
-	json       bool
-	verbose    bool   // a run ends with all its tables
-	noCheck    bool   // a run does not check the answers of its files
-	data       string // the data folder: server database, banks, runs
-	address    string
-	namespace  string
-	profile    string
-	cache      cacheMemory
-	before     func(*hub.Lacking) error // is asked before the weights of a model are downloaded; nil: nobody
-	ahead      *undownloaded            // of which a run was told before; nil: none
-	llama      string                   // folder of llama.cpp's libraries; empty: to be found
-	here       bool                     // --address none: the server of the data folder
-	recalled   bool                     // address, namespace and profile come from the job's folder
-	store      string                   // through which machines exchange what runs need; empty: none
-	remote     *remote.Config           // the same, opened
-	storeCache string
-	first      string           // id of the job that a new server has work for first; empty: the jobs of other commands need it, too
-	looked     time.Time        // whether the store was emptied
-	metrics    *metrics.Metrics // of the workers; nil if nobody asked for them
+	*ui.Console
+	catalog  *catalog.Catalog
+	resolver *resolve.Resolver
+	launcher *launch.Launcher
+	printer  *summary.Printer
 
-	log     *slog.Logger // takes the messages of a command that stays; nil for others
-	daemon  *daemon      // the same command's state
-	brought broughtRun   // from the store, for the command to read
-	team    teamFlags
-
-	models map[string]*model.Checkpoint // open ones, by path
-	warned map[string]bool              // folders of models whose warnings were printed
-
-	// card finds the graphics card that llama.cpp would use, if there is one.
-	card func(context.Context) (library.Device, bool)
+	Args    []string
+	Stdin   io.Reader
+	noCheck bool // a run does not check the answers of its files
 }
 
-// errInterrupted ends a command that the user stopped. Nothing more is printed for it.
-var errInterrupted = errors.New("interrupted")
+// ErrTerminated is the cause with which the caller of [Run] cancels its context for SIGTERM.
+var ErrTerminated = launch.ErrTerminated
 
-// ErrTerminated is the cause with which the caller of [Run] cancels its context for SIGTERM. A
-// worker or a server that has stopped cleanly then ends with exit code 0, as service managers
-// expect.
-var ErrTerminated = fmt.Errorf("terminated: %w", context.Canceled)
-
-// isCanceled reports whether err is the end of a context, also where a call of the Temporal server
-// reports it: such errors do not wrap [context.Canceled].
-func isCanceled(err error) bool {
-	var call *serviceerror.Canceled
-	return errors.Is(err, context.Canceled) || errors.As(err, &call)
+// newSession returns the session of a command line, before its flags are parsed.
+func newSession(o Options) *session {
+	con := &ui.Console{Stdout: o.Stdout, Stderr: o.Stderr, Getenv: o.Getenv, Terminal: ui.IsTerminal(o.Stderr) && o.Getenv("TERM") != "dumb"}
+	s := &session{Console: con, catalog: &catalog.Catalog{Console: con}, Args: o.Args, Stdin: o.Stdin}
+	s.resolver = resolve.New(s.catalog)
+	s.launcher = launch.New(s.resolver)
+	s.printer = &summary.Printer{Console: con, Catalog: s.catalog, Resolver: s.resolver, Launcher: s.launcher}
+	return s
 }
 
 // Run runs the command line and returns the exit code. Cancelling ctx interrupts the command.
 func Run(ctx context.Context, o Options) int {
-	s := &session{Options: o}
-	defer s.closeModels()
-	s.card = func(ctx context.Context) (library.Device, bool) { return llama.Card(ctx, s.llamaOptions()) }
-	s.terminal = isTerminal(o.Stderr) && o.Getenv("TERM") != "dumb"
+	s := newSession(o)
+	defer s.resolver.CloseModels()
 	root := s.root()
 	root.SetArgs(o.Args)
 	root.SetIn(o.Stdin)
@@ -107,16 +72,16 @@ func Run(ctx context.Context, o Options) int {
 	if err == nil {
 		err = root.ExecuteContext(ctx)
 	}
-	err = s.explainData(err)
+	err = s.catalog.ExplainData(err)
 	code := exitCode(ctx, err)
 	switch {
-	case err == nil || errors.Is(err, errInterrupted):
+	case err == nil || errors.Is(err, ui.ErrInterrupted):
 	case code == exitInterrupted:
 		fmt.Fprintln(s.Stderr, "paretopress: interrupted")
-	case s.log != nil:
-		s.log.Error(oneLine(err))
+	case s.Log != nil:
+		s.Log.Error(ui.OneLine(err))
 	default:
-		fmt.Fprintf(s.Stderr, "paretopress: %s\n", oneLine(err))
+		fmt.Fprintf(s.Stderr, "paretopress: %s\n", ui.OneLine(err))
 	}
 	return code
 }
@@ -144,8 +109,8 @@ the original. Long searches survive Ctrl-C, crashes and power cuts.`,
 			if err := kernel.Init(); err != nil {
 				return fault.AsUsage(err)
 			}
-			if s.address == noServer {
-				s.address, s.here = "", true
+			if s.launcher.Address == launch.NoServer {
+				s.launcher.Address, s.launcher.Here = "", true
 			}
 			if err := s.expandHome(cmd.Flags()); err != nil {
 				return err
@@ -159,7 +124,7 @@ the original. Long searches survive Ctrl-C, crashes and power cuts.`,
 			if err := limitMemory(cmd.Flags(), s.Getenv); err != nil {
 				return err
 			}
-			if err := s.locateData(); err != nil {
+			if err := s.catalog.LocateData(); err != nil {
 				return err
 			}
 			return s.bringRun(cmd, args)
@@ -169,18 +134,22 @@ the original. Long searches survive Ctrl-C, crashes and power cuts.`,
 	root.Version = version()
 	root.SetVersionTemplate("{{.Name}} {{.Version}}\n")
 	f := root.PersistentFlags()
-	f.BoolVar(&s.json, "json", false, "print results as JSON")
-	f.StringVar(&s.data, "data", s.defaultData(), "folder for the server's database, banks and runs (PARETOPRESS_DATA)")
-	f.StringVar(&s.address, "address", "", "address of a Temporal server (TEMPORAL_ADDRESS), or none: that of the data folder (default: where the job runs already, or none)")
-	f.StringVar(&s.namespace, "namespace", "", "Temporal namespace (TEMPORAL_NAMESPACE)")
-	f.StringVar(&s.profile, "profile", "", "profile of the Temporal configuration file (TEMPORAL_PROFILE)")
-	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", widthOf(s.Stdout))) +
+	f.BoolVar(&s.JSON, "json", false, "print results as JSON")
+	f.StringVar(&s.catalog.Data, "data", s.catalog.DefaultData(), "folder for the server's database, banks and runs (PARETOPRESS_DATA)")
+	f.StringVar(&s.launcher.Address, "address", "", "address of a Temporal server (TEMPORAL_ADDRESS), or none: that of the data folder (default: where the job runs already, or none)")
+	f.StringVar(&s.launcher.Namespace, "namespace", "", "Temporal namespace (TEMPORAL_NAMESPACE)")
+	f.StringVar(&s.launcher.Profile, "profile", "", "profile of the Temporal configuration file (TEMPORAL_PROFILE)")
+	root.SetUsageTemplate(strings.ReplaceAll(withoutExperts(root.UsageTemplate()), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", widthOf(s.Stdout))) +
 		`{{if or (not .HasParent) (.Flags.Lookup "` + helpAll + `")}}
 Exit codes:
 ` + exitHelp("  ") + `{{end}}`)
 	root.SetFlagErrorFunc(flagError)
-	root.AddCommand(s.runCommand(), s.serverCommand(), s.workerCommand(), s.jobsCommand(), s.frontCommand(), s.reportCommand(),
-		s.evalCommand(), s.checkCommand(), s.exportCommand(), s.publishCommand(), s.finetuneCommand(), s.nasCommand(), s.bankCommand(), s.storeCommand(), s.modelCommand(), s.benchCommand(), s.manCommand(), s.llamaCommand(), s.codecCommand())
+	addGroup(root, "Make a compressed model", s.runCommand(), s.publishCommand(), s.exportCommand())
+	addGroup(root, "Judge one", s.checkCommand(), s.evalCommand(), s.reportCommand(), s.frontCommand())
+	addGroup(root, "Operate jobs and machines", s.jobsCommand(), s.serverCommand(), s.workerCommand(), s.storeCommand())
+	addGroup(root, "Research", s.finetuneCommand(), s.nasCommand(), s.modelCommand(), s.bankCommand(), s.benchCommand())
+	root.AddCommand(s.manCommand(), s.llamaCommand(), s.codecCommand())
+	forExperts(root, "codec", "bench search", "bank survey", "bank build", "model tokens", "model sort")
 	for _, cmd := range root.Commands() {
 		if _, reads := readsRuns[cmd.Name()]; reads {
 			s.storeFlag(cmd.Flags())
@@ -209,40 +178,6 @@ func version() string {
 		}
 	}
 	return info.Main.Version
-}
-
-// say prints a message on standard error.
-func (s *session) say(format string, args ...any) {
-	if s.log != nil {
-		s.log.Info(strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " "))
-		return
-	}
-	fmt.Fprintf(s.Stderr, format+"\n", args...)
-}
-
-// printJSON prints v as the only result of a command.
-func (s *session) printJSON(v any) error {
-	b, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		return err
-	}
-	_, err = s.Stdout.Write(append(b, '\n'))
-	return err
-}
-
-// oneLine returns the error's text without line breaks.
-func oneLine(err error) string {
-	text := strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), "\n", "; ")), " ")
-	return packageName.ReplaceAllString(text, "$1")
-}
-
-// packageName matches the packages that errors begin with, which say nothing to users.
-var packageName = regexp.MustCompile(`(^|: )(?:(?:evalworker|builder|speed|writer|space|workflows|devserver|search|export|bank|durable|hub|jobs|lease|report|drafts|evaluator): )+|^(?:model|store): `)
-
-// isTerminal reports whether w is a terminal.
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // checkCommand returns an error for a word that is no command. Cobra would complain of the flags

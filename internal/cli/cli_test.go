@@ -26,9 +26,11 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/paretopress/paretopress/internal/builtin"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/devserver/lease"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/llama/llamatest"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/level"
 )
 
@@ -319,7 +321,7 @@ func TestEvalTask(t *testing.T) {
 	if accuracy := score["accuracy"].(map[string]any)["value"]; accuracy != 0.5 || score["questions"] != 8.0 {
 		t.Errorf("%v", score)
 	}
-	if r := call(t, dataEnv(t), args...); !strings.Contains(r.out, "accuracy 0.500 ± 0.189 on 8 questions, 0.500 by chance") || !strings.Contains(r.err, atChance) {
+	if r := call(t, dataEnv(t), args...); !strings.Contains(r.out, "accuracy 0.500 ± 0.189 on 8 questions, 0.500 by chance") || !strings.Contains(r.err, ui.AtChance) {
 		t.Errorf("%s%s", r.out, r.err)
 	}
 }
@@ -498,7 +500,7 @@ func TestBegunWithStore(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if begun, err := runKind.begun(dir); err != nil || begun {
+	if begun, err := catalog.Run.Begun(dir); err != nil || begun {
 		t.Errorf("begun %v, error %v", begun, err)
 	}
 }

@@ -4,49 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
 	"github.com/paretopress/paretopress/internal/codec"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/launch"
+	"github.com/paretopress/paretopress/internal/ui"
 )
-
-// keys returns the keys that encrypt what Temporal stores of jobs.
-func (s *session) keys() (*codec.Keys, error) {
-	keys, err := codec.FromEnvironment(s.Getenv)
-	if err != nil {
-		return nil, fault.AsUsage(err)
-	}
-	return keys, nil
-}
-
-// unreadable notes the first payload that a client or its workers could not decrypt.
-type unreadable struct{ first atomic.Pointer[error] }
-
-func (u *unreadable) note(err error) { u.first.CompareAndSwap(nil, &err) }
-
-// cause returns what was wrong with it, or nil if there was none.
-func (u *unreadable) cause() error {
-	if err := u.first.Load(); err != nil {
-		return *err
-	}
-	return nil
-}
-
-// errCannotWork returns the error of workers that are given a job which they cannot read. That
-// happens only to jobs that were started on the queue for those without a key.
-func errCannotWork(cause error) error {
-	return fmt.Errorf("the server has a job that the workers of this process cannot read: %w", cause)
-}
-
-// keyText names a key for somebody who lacks it, after the word "worker"; empty without one.
-func keyText(id string) string {
-	if id == "" {
-		return ""
-	}
-	return " that has the key with id " + id
-}
 
 // defaultCodecAddress is beside the port of the UI.
 const defaultCodecAddress = "127.0.0.1:8234"
@@ -71,7 +36,7 @@ this machine only. The UI of paretopress server needs none.`,
 
 // runCodec serves until ctx is cancelled.
 func (s *session) runCodec(ctx context.Context, address string, pages []string) error {
-	keys, err := s.keys()
+	keys, err := s.launcher.Keys()
 	if err != nil {
 		return err
 	}
@@ -89,19 +54,19 @@ func (s *session) runCodec(ctx context.Context, address string, pages []string) 
 	if len(origins) == 0 {
 		return fault.Usage("codec needs --ui, the URL of the Temporal UI")
 	}
-	server, err := listen("--listen", address, keys.Handler(origins...))
+	server, err := launch.Listen("--listen", address, keys.Handler(origins...))
 	if err != nil {
 		return err
 	}
-	defer server.close()
-	if s.json {
-		err = s.printJSON(map[string]string{"endpoint": server.url()})
+	defer server.Close()
+	if s.JSON {
+		err = s.PrintJSON(map[string]string{"endpoint": server.URL()})
 	} else {
-		_, err = fmt.Fprintf(s.Stdout, "endpoint %s\n", server.url())
+		_, err = fmt.Fprintf(s.Stdout, "endpoint %s\n", server.URL())
 	}
 	if err != nil {
 		return err
 	}
 	<-ctx.Done()
-	return errInterrupted
+	return ui.ErrInterrupted
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/paretopress/paretopress/internal/catalog"
 )
 
 // tinyFile is a run that writes a file in a second or two.
@@ -61,10 +63,10 @@ func TestDiskIsFreed(t *testing.T) {
 		t.Errorf("the answers of a quick run: %v", quick["answers"])
 	}
 	id, folder, file := quick["run"].(string), quick["folder"].(string), quick["file"].(string)
-	if r := call(t, env, "jobs"); !strings.Contains(r.out, stateQuick) || strings.Contains(r.err, "resume") {
+	if r := call(t, env, "jobs"); !strings.Contains(r.out, catalog.StateQuick) || strings.Contains(r.err, "resume") {
 		t.Errorf("jobs after --quick: %s%s", r.err, r.out)
 	}
-	if begunQuick(folder) {
+	if catalog.BegunQuick(folder) {
 		t.Error("a quick run that is done would not go on")
 	}
 	if err := os.Remove(filepath.Join(folder, "front.json")); err != nil { // as if it had been killed
@@ -81,7 +83,7 @@ func TestDiskIsFreed(t *testing.T) {
 			t.Errorf("jobs %s of a job that is done: %d %s%s", command, r.code, r.err, r.out)
 		}
 	}
-	if err := markStopped(folder, stateKilled); err != nil { // as if it had gone on
+	if err := catalog.MarkStopped(folder, catalog.StateKilled); err != nil { // as if it had gone on
 		t.Fatal(err)
 	}
 	r := call(t, env, "bank", "ls")

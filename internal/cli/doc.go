@@ -7,6 +7,6 @@
 //	code := cli.Run(ctx, cli.Options{Args: args, Stdout: &out, Stderr: &err, Getenv: os.Getenv})
 //
 // Results go to standard output, progress and messages to standard error; exit.go decides the exit
-// code. Beside parsing and printing, this package decides where a job lives and how it resumes
-// (plan*.go, location.go). Packages evalworker and workflows do the work.
+// code. This package has flags, help and wiring. Package resolve completes a request into a job,
+// catalog knows where it lives, launch carries it out, and ui and summary print.
 package cli

@@ -66,7 +66,7 @@ func TestDocumentedCommands(t *testing.T) {
 		}
 		for _, args := range documented(string(page), "paretopress") {
 			commands++
-			s := &session{Options: Options{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }}}
+			s := newSession(Options{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }})
 			cmd, rest, err := s.root().Find(args)
 			if err == nil {
 				err = cmd.ParseFlags(rest)

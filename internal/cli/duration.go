@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"github.com/paretopress/paretopress/internal/resolve"
 )
 
 // duration is the value of a flag for a time, in Go's units or in days: 90m, 2h, 1d, 1d12h.
@@ -27,7 +29,7 @@ func (d *duration) Type() string { return "duration" }
 
 // Set implements pflag.Value.
 func (d *duration) Set(text string) error {
-	t, err := parseTime(text)
+	t, err := resolve.ParseTime(text)
 	if err == nil {
 		*d = duration(t)
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/score"
 	questions "github.com/paretopress/paretopress/evalworker/task"
-	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -52,7 +52,7 @@ WinoGrande or MMLU.`,
 			if in, err = score.OfRun(folder, args[1], in); err != nil {
 				return err
 			}
-			return s.withLevels(cmd.Context(), folder, args[1], func() error { return s.eval(cmd.Context(), in, false) })
+			return s.launcher.WithLevels(cmd.Context(), folder, args[1], func() error { return s.eval(cmd.Context(), in, false) })
 		},
 	}
 	f := cmd.Flags()
@@ -73,7 +73,7 @@ WinoGrande or MMLU.`,
 	f.BoolVar(&in.ExactInputs, "exact-inputs", false, "judge the weights of a GGUF file alone, without llama.cpp's rounding of their inputs to 8 bits")
 	f.StringVar(&in.Evaluator, "evaluator", "", evaluatorUsage)
 	s.llamaFlag(f)
-	s.cache.flag(f)
+	memoryFlags(f, &s.resolver.Cache)
 	return cmd
 }
 
@@ -106,46 +106,23 @@ type textReport struct {
 
 // eval scores a model. With shorten, windows are no longer than the model's context.
 func (s *session) eval(ctx context.Context, in score.Input, shorten bool) error {
-	switch {
-	case in.Text == "" && in.Task == "" && in.Model != jobs.Builtin && in.Teacher != jobs.Builtin && !in.HasText():
-		return fault.Usage("--text, --task: neither is given")
-	case in.Part != jobs.PartAll && in.Part != jobs.PartHeldOut:
-		return fault.BadSetting("part", "%q is neither %s nor %s", in.Part, jobs.PartAll, jobs.PartHeldOut)
-	case in.MaxWindows < 0:
-		return fault.BadSetting("max-seqs", "%d is negative", in.MaxWindows)
-	}
-	if err := checkEvaluator(in.Evaluator); err != nil {
-		return err
-	}
-	if err := (configuration{text: in.Text, task: in.Task, config: in.Config, bank: in.Bank, numerics: in.Numerics, seqLen: in.SeqLen}).check(); err != nil {
-		return err
-	}
 	teacher := cmp.Or(in.Teacher, "the original model") // as the user named it
-	for _, ref := range []*string{&in.Model, &in.Teacher} {
-		var err error
-		if _, *ref, err = s.fetchModel(ctx, *ref); err != nil {
-			return err
-		}
+	if err := s.resolver.CompleteScoring(ctx, &in, shorten); err != nil {
+		return err
 	}
-	if shorten {
-		var err error
-		if in.SeqLen, err = s.within(ctx, in.Model, in.SeqLen); err != nil {
-			return err
-		}
-	}
-	w := s.workbench()
+	w := s.launcher.Workbench()
 	defer w.Close()
-	p := s.newProgress()
-	res, err := w.ScoreModel(ctx, in, func(now payload.Progress) { p.report("eval", now.Unit, now.Done, now.Total, now.Note) })
+	p := s.NewProgress()
+	res, err := w.ScoreModel(ctx, in, func(now payload.Progress) { p.Report("eval", now.Unit, now.Done, now.Total, now.Note) })
 	if err == nil {
-		p.finish("eval", "")
+		p.Finish("eval", "")
 	}
-	p.close()
+	p.Close()
 	if err != nil {
 		return err
 	}
 	if res.Note != "" {
-		s.say("warning %s", res.Note)
+		s.Say("warning %s", res.Note)
 	}
 	r := evalReport{Task: res.Task, DenseTask: res.Dense, Flips: res.Flips, Bytes: res.Bytes, BitsPerWeight: res.Bits, PeakRSSBytes: peakRSS(), Kernel: cmp.Or(res.Evaluator, kernel.Active()), RoundedInputs: res.RoundedInputs}
 	if in.Config == "" && in.Delta == "" { // not what it would take in 16 bits
@@ -161,66 +138,46 @@ func (s *session) eval(ctx context.Context, in score.Input, shorten bool) error 
 		}
 	}
 	if dense := cmp.Or(res.Dense, res.Task); dense != nil && dense.AtChance() {
-		s.say(atChance)
+		s.Say(ui.AtChance)
 	}
-	if s.json {
-		return s.printJSON(r)
+	if s.JSON {
+		return s.PrintJSON(r)
 	}
 	return s.printEval(r, teacher)
 }
 
-// perToken formats a comparison with the dense model at single positions.
-func perToken(p objective.PerToken) string {
-	text := fmt.Sprintf("median %s, 99 %% below %s, 99.9 %% below %s; the most likely token is the same at %.1f %% of positions", small(p.Median), small(p.P99), small(p.P999), 100*p.SameTop)
-	if p.Rerouted > 0 {
-		text += fmt.Sprintf("; a block chooses other experts for %.1f %% of tokens", 100*p.Rerouted)
-	}
-	return text
-}
-
-// atChance warns that a task is too hard for the dense model.
-const atChance = "the original model does no better than random answers: the task says nothing about compressed models"
-
 // printEval prints the result of eval. teacher is what the KL divergence is measured from.
 func (s *session) printEval(r evalReport, teacher string) error {
 	if r.textReport != nil {
-		s.printf("tokens  %d\nnll     %s nats per token (perplexity %.3f)\n", r.Tokens, withError(r.NLL, r.NLLErr), r.PPL)
+		s.Printf("tokens  %d\nnll     %s nats per token (perplexity %.3f)\n", r.Tokens, ui.WithError(r.NLL, r.NLLErr), r.PPL)
 		if r.KL != nil {
-			s.printf("kl      %s nats per token from %s: %s\n", withError(*r.KL, *r.KLErr), teacher, objective.Closeness(*r.KL))
+			s.Printf("kl      %s nats per token from %s: %s\n", ui.WithError(*r.KL, *r.KLErr), teacher, objective.Closeness(*r.KL))
 			if r.PerToken != nil {
-				s.printf("        %s\n", perToken(*r.PerToken))
+				s.Printf("        %s\n", ui.PerToken(*r.PerToken))
 			}
 			if r.RoundedInputs {
-				s.printf("        with inputs rounded as llama.cpp does on a CPU; --exact-inputs judges the weights alone\n")
+				s.Printf("        with inputs rounded as llama.cpp does on a CPU; --exact-inputs judges the weights alone\n")
 			}
 		}
 	}
 	if t := r.Task; t != nil {
-		fmt.Fprintf(s.Stdout, "task    accuracy %s on %d questions, %.3f by chance\n", t.Accuracy.Text(3), t.Questions, t.Chance)
+		s.Printf("task    accuracy %s on %d questions, %.3f by chance\n", t.Accuracy.Text(3), t.Questions, t.Chance)
 		if r.DenseTask != nil {
-			s.printf("        original model %s; %s of the answers are the same\n", r.DenseTask.Accuracy.Text(3), t.Agreement.Text(3))
-			s.printf("        %v\n", r.Flips)
+			s.Printf("        original model %s; %s of the answers are the same\n", r.DenseTask.Accuracy.Text(3), t.Agreement.Text(3))
+			s.Printf("        %v\n", r.Flips)
 		}
 	}
 	bits := "as it is stored"
 	if r.BitsPerWeight > 0 {
 		bits = fmt.Sprintf("%.3f bits per weight in the linear modules", r.BitsPerWeight)
 	}
-	_, err := fmt.Fprintf(s.Stdout, "size    %s, %s\n", megabytes(r.Bytes), bits)
+	_, err := fmt.Fprintf(s.Stdout, "size    %s, %s\n", ui.Megabytes(r.Bytes), bits)
 	if r.textReport != nil {
 		by := r.Kernel
 		if by == kernel.Active() {
 			by += " kernels"
 		}
-		_, err = fmt.Fprintf(s.Stdout, "speed   %.0f tokens/s (%s), peak memory %s\n", r.TokensPerS, by, megabytes(r.PeakRSSBytes))
+		_, err = fmt.Fprintf(s.Stdout, "speed   %.0f tokens/s (%s), peak memory %s\n", r.TokensPerS, by, ui.Megabytes(r.PeakRSSBytes))
 	}
 	return err
-}
-
-// withError formats a mean over windows with its standard error, which a single window has not.
-func withError(mean, stderr float64) string {
-	if stderr == 0 {
-		return fmt.Sprintf("%.5f", mean)
-	}
-	return fmt.Sprintf("%.5f ± %.5f", mean, stderr)
 }

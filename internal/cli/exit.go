@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"strings"
 
-	"go.temporal.io/api/serviceerror"
-
-	"github.com/paretopress/paretopress/internal/devserver/lease"
 	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/hub"
-	"github.com/paretopress/paretopress/internal/store"
+	"github.com/paretopress/paretopress/internal/launch"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/workflows"
 )
 
@@ -49,7 +46,7 @@ func exitCode(ctx context.Context, err error) int {
 	switch {
 	case err == nil:
 		return exitOK
-	case errors.Is(err, errInterrupted), ctx.Err() != nil && isCanceled(err):
+	case errors.Is(err, ui.ErrInterrupted), ctx.Err() != nil && ui.IsCanceled(err):
 		return exitInterrupted
 	case errors.Is(err, fault.ErrUsage):
 		return exitUsage
@@ -57,26 +54,10 @@ func exitCode(ctx context.Context, err error) int {
 		return exitChanged
 	case errors.Is(err, errNothingNew):
 		return exitNothingNew
-	case mayPass(err):
+	case launch.MayPass(err):
 		return exitLater
 	}
 	return exitFailed
-}
-
-// mayPass reports whether the cause of an error may be gone at another time without anybody doing
-// something about it here. A full disk or a server that has not been started is none.
-func mayPass(err error) bool {
-	for _, kind := range []error{hub.ErrTemporary, store.ErrUnavailable, errNoAnswer, lease.ErrInUse} {
-		if errors.Is(err, kind) {
-			return true
-		}
-	}
-	var (
-		unavailable *serviceerror.Unavailable
-		late        *serviceerror.DeadlineExceeded
-		exhausted   *serviceerror.ResourceExhausted
-	)
-	return workflows.Unavailable(err) || errors.As(err, &unavailable) || errors.As(err, &late) || errors.As(err, &exhausted)
 }
 
 // exitHelp returns the exit codes as lines of help, each after the given indentation.

@@ -11,9 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/internal/start"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -54,7 +57,7 @@ calibrated on.`,
 					return fault.BadSetting("split", "%w", err)
 				}
 			}
-			if s.brought.file != "" {
+			if s.launcher.Brought.File != "" {
 				return s.exportBrought(in)
 			}
 			if args, err = s.subject(cmd, args); err != nil {
@@ -74,7 +77,7 @@ calibrated on.`,
 					return err
 				}
 				in.Point, in.Model = args[1], ""
-				return s.withLevels(cmd.Context(), in.Folder, in.Point, func() error { return s.export(cmd.Context(), in) })
+				return s.launcher.WithLevels(cmd.Context(), in.Folder, in.Point, func() error { return s.export(cmd.Context(), in) })
 			case !cmd.Flags().Changed("model"):
 				return fault.Usage("nothing to export: give a run and a point of it, or --model")
 			}
@@ -105,7 +108,7 @@ calibrated on.`,
 	f.IntVar(&in.SeqLen, "seq-len", 512, "at most so many tokens per window of the comparison; a run has its own")
 	f.IntVar(&in.MaxWindows, "max-seqs", 4, "windows of the comparison")
 	f.StringVar(&in.Numerics, "numerics", jobs.NumericsExact, "numerics of the comparison: exact or fast")
-	s.cache.flag(f)
+	memoryFlags(f, &s.resolver.Cache)
 	s.llamaFlag(f)
 	return cmd
 }
@@ -164,7 +167,7 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput) error {
 	case in.MaxWindows < 1:
 		return fault.BadSetting("max-seqs", "%d, want at least 1 window", in.MaxWindows)
 	}
-	if err := (configuration{text: in.Text, config: in.Config, bank: in.Bank, numerics: in.Numerics, seqLen: in.SeqLen}).check(); err != nil {
+	if err := resolve.CheckScoring(score.Input{Text: in.Text, Config: in.Config, Bank: in.Bank, Numerics: in.Numerics, SeqLen: in.SeqLen}); err != nil {
 		return err
 	}
 	if extension, ok := extensions[in.Format]; ok {
@@ -177,56 +180,56 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput) error {
 	in.Command = strings.Join(words, " ")
 	if in.Model != "" {
 		var err error
-		if in.Model, _, err = s.fetchModel(ctx, in.Model); err != nil {
+		if in.Model, _, err = s.resolver.FetchModel(ctx, in.Model); err != nil {
 			return err
 		}
 	}
-	w := s.workbench()
+	w := s.launcher.Workbench()
 	defer w.Close()
-	p := s.newProgress()
+	p := s.NewProgress()
 	task := "" // in progress
 	res, err := w.Export(ctx, in, func(now payload.Progress) {
 		if task != now.Note && task != "" {
-			p.finish(task, "")
+			p.Finish(task, "")
 		}
 		task = now.Note
-		p.report(task, now.Unit, now.Done, now.Total, "")
+		p.Report(task, now.Unit, now.Done, now.Total, "")
 	})
 	if err == nil {
-		p.finish(task, "")
+		p.Finish(task, "")
 	}
-	p.close()
+	p.Close()
 	if err != nil {
 		return err
 	}
-	if s.json {
-		return s.printJSON(res)
+	if s.JSON {
+		return s.PrintJSON(res)
 	}
-	s.printf("path    %s\n", res.Path)
+	s.Printf("path    %s\n", res.Path)
 	if res.Format == evalworker.FormatRecipe || res.Format == evalworker.FormatEvoPress { // no weights
 		return nil
 	}
-	s.printf("size    %s, %d bytes\n", megabytes(res.Bytes), res.Bytes)
+	s.Printf("size    %s, %d bytes\n", ui.Megabytes(res.Bytes), res.Bytes)
 	if c := res.NLLCheck; c != nil {
-		s.printf("check   NLL %.6f, the candidate's %.6f, nats per token over %d tokens\n", c.Exported, c.Evaluated, c.Tokens)
+		s.Printf("check   NLL %.6f, the candidate's %.6f, nats per token over %d tokens\n", c.Exported, c.Evaluated, c.Tokens)
 	}
-	s.printTrial(res.Trial)
+	s.printer.PrintTrial(res.Trial)
 	if res.Card != "" {
-		s.printf("card    %s\n", res.Card)
+		s.Printf("card    %s\n", res.Card)
 	}
 	if n := len(res.Parts); n > 0 {
-		s.printf("parts   %d files, to %s\n", n, filepath.Base(res.Parts[n-1]))
+		s.Printf("parts   %d files, to %s\n", n, filepath.Base(res.Parts[n-1]))
 	}
 	if res.Adapter != "" {
 		runtime := jobs.DeployableGGUF
 		if res.Format == evalworker.FormatHuggingFace {
 			runtime = cmp.Or(in.Runtime, jobs.DeployableTransformers)
 		}
-		s.printf("adapter %s, %d bytes\n", res.Adapter, res.AdapterBytes)
-		s.printf("start   %s\n", start.Model{Path: res.Path, Adapter: res.Adapter}.Server(runtime))
+		s.Printf("adapter %s, %d bytes\n", res.Adapter, res.AdapterBytes)
+		s.Printf("start   %s\n", start.Model{Path: res.Path, Adapter: res.Adapter}.Server(runtime))
 	}
 	for _, note := range res.Notes {
-		fmt.Fprintf(s.Stdout, "note    %s\n", note)
+		s.Printf("note    %s\n", note)
 	}
 	return nil
 }

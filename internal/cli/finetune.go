@@ -9,8 +9,11 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/training"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/launch"
+	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/workflows"
 )
 
@@ -44,10 +47,10 @@ Interrupted trainings continue with --resume. Every flag can also be a key of a 
 	f.SortFlags = false
 	finetuneFlags(f, &job)
 	f.StringVarP(&sf.file, "file", "f", "", "YAML file with the flags of the job")
-	f.StringVar(&sf.out, "out", "", "folder of the training (default: runs/ID in the data folder)")
-	f.BoolVar(&sf.resume, "resume", false, "continue the training in --out, or the same job as before")
-	f.BoolVar(&sf.dry, "dry-run", false, "print the job and what it would train, and stop")
-	s.cache.flag(f)
+	f.StringVar(&sf.Out, "out", "", "folder of the training (default: runs/ID in the data folder)")
+	f.BoolVar(&sf.Resume, "resume", false, "continue the training in --out, or the same job as before")
+	f.BoolVar(&sf.Dry, "dry-run", false, "print the job and what it would train, and stop")
+	memoryFlags(f, &s.resolver.Cache)
 	s.storeFlag(f)
 	s.teamFlags(f)
 	sf.portFlags(f)
@@ -96,48 +99,48 @@ func finetuneFlags(f *pflag.FlagSet, j *jobs.Training) {
 }
 
 // finetune starts or resumes a training and prints its result.
-func (s *session) finetune(ctx context.Context, r request[jobs.Training], on ports) error {
-	p, err := s.planTraining(ctx, r)
+func (s *session) finetune(ctx context.Context, r resolve.Request[jobs.Training], on launch.Ports) error {
+	p, err := s.resolver.PlanTraining(ctx, r)
 	if err != nil {
 		return err
 	}
-	if !p.exists && p.job.TeachesItself() {
+	if !p.Exists && p.Job.TeachesItself() {
 		return fault.AsUsage(jobs.ErrOwnTeacher)
 	}
-	if r.dry {
-		return s.dryRunTraining(ctx, p)
+	if r.Dry {
+		return s.printer.DryRunTraining(ctx, p)
 	}
-	if p.exists && !r.resume {
-		if done, err := trained(p.folder, p.job); err != nil {
+	if p.Exists && !r.Resume {
+		if done, err := catalog.Trained(p.Folder, p.Job); err != nil {
 			return err
 		} else if done {
-			s.say("this training was done before; its result is below (--seed N trains again)")
-			return s.printTraining(p, nil)
+			s.Say("this training was done before; its result is below (--seed N trains again)")
+			return s.printer.PrintTraining(p, nil)
 		}
 	}
-	if !p.exists {
-		plan, err := training.NewPlan(ctx, p.job, s.hub())
+	if !p.Exists {
+		plan, err := training.NewPlan(ctx, p.Job, s.resolver.Hub())
 		if err != nil {
 			return err
 		}
 		if plan.Note != "" {
-			s.say("warning %s", plan.Note)
+			s.Say("warning %s", plan.Note)
 		}
 	}
-	if err := s.openStore(ctx, p.folder); err != nil {
+	if err := s.launcher.OpenStore(ctx, p.Folder); err != nil {
 		return err
 	}
-	return s.execute(ctx, order{kind: trainingKind, at: p.jobLocation, workers: 1, resume: r.resume, ports: on}, jobSteps{
-		write: func() error { return p.job.Write(p.folder) },
-		start: func(b *backend) (err error) {
-			in := evalworker.FinetuneInput(p.folder, p.id, p.job)
-			in.Attributes = s.attributes(ctx, b)
-			if in.Tuning, err = s.prepareStore(ctx, b, p.jobLocation); err != nil {
+	return s.launcher.Execute(ctx, launch.Order{Kind: catalog.Training, At: p.Location, Workers: 1, Resume: r.Resume, Ports: on}, launch.Steps{
+		Write: func() error { return p.Job.Write(p.Folder) },
+		Start: func(b *launch.Backend) (err error) {
+			in := evalworker.FinetuneInput(p.Folder, p.ID, p.Job)
+			in.Attributes = s.launcher.Attributes(ctx, b)
+			if in.Tuning, err = s.launcher.PrepareStore(ctx, b, p.Location); err != nil {
 				return err
 			}
-			_, err = workflows.StartFinetune(ctx, b.client, in)
+			_, err = workflows.StartFinetune(ctx, b.Client, in)
 			return err
 		},
-		print: func(b *backend, _ time.Duration) error { return s.printTraining(p, b) },
+		Print: func(b *launch.Backend, _ time.Duration) error { return s.printer.PrintTraining(p, b) },
 	})
 }

@@ -64,7 +64,7 @@ func TestPercentages(t *testing.T) {
 	require.NoError(t, flags.Parse([]string{"--target", "sparsity=50%", "--heal-density", "2%"}))
 	r, err := requestOf[jobs.Run](flags, startFlags{file: file})
 	require.NoError(t, err)
-	job := r.job
+	job := r.Job
 	job.SetDefaults()
 	require.Equal(t, jobs.Run{Target: "sparsity=0.5", Heal: "best", SparsityStep: 0.125, HealDensity: 0.02, Name: "5%"},
 		jobs.Run{Target: job.Target, Heal: job.Heal, SparsityStep: job.SparsityStep, HealDensity: job.HealDensity, Name: job.Name})

@@ -100,3 +100,39 @@ func briefHelp(cmd *cobra.Command, common ...string) {
 		}
 	})
 }
+
+func init() { cobra.EnableCommandSorting = false } // the most used come first
+
+// addGroup adds commands that the help lists under a title.
+func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+	for _, cmd := range commands {
+		cmd.GroupID = title
+	}
+	root.AddCommand(commands...)
+}
+
+// forExperts takes commands out of the lists of their parents, whose help only names them. They are
+// not hidden: shell completion and the manual pages keep them.
+func forExperts(root *cobra.Command, paths ...string) {
+	for _, path := range paths {
+		cmd, rest, err := root.Find(strings.Fields(path))
+		if err != nil || len(rest) > 0 {
+			panic("there is no command " + path)
+		}
+		cmd.Annotations = map[string]string{"expert": "yes"}
+		parent := cmd.Parent()
+		if parent.Annotations == nil {
+			parent.Annotations = map[string]string{}
+		}
+		parent.Annotations["experts"] = strings.TrimPrefix(parent.Annotations["experts"]+", "+cmd.Name(), ", ")
+	}
+}
+
+// withoutExperts returns cobra's template of a command's usage with what [forExperts] asks for.
+func withoutExperts(template string) string {
+	return strings.NewReplacer(
+		`(or .IsAvailableCommand (eq .Name "help"))`, `(and (or .IsAvailableCommand (eq .Name "help")) (not (index .Annotations "expert")))`,
+		"{{if .HasAvailableLocalFlags}}", `{{with index .Annotations "experts"}}`+"\n\nFor experts: {{.}}{{end}}{{if .HasAvailableLocalFlags}}",
+	).Replace(template)
+}

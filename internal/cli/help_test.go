@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // TestCommandsOfCobra checks the commands that are not ours, with arguments.
@@ -39,4 +41,16 @@ func TestReflow(t *testing.T) {
 	if got, want := reflow(text, 9), "one two\nthree\nfour five\n\na list\n  of some words\n\nsix"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
+}
+
+// TestCommandsByPurpose checks that the help groups the commands, and only names the tools for
+// experts, which have their own help all the same.
+func TestCommandsByPurpose(t *testing.T) {
+	help := call(t, nil, "--help").out
+	require.Regexp(t, `(?s)Make a compressed model:\n  run .*Judge one:\n  check .*Operate .*  worker .*Research:\n  finetune .*For experts: codec\n`, help)
+	require.NotContains(t, help, "\n  codec ")
+	help = call(t, nil, "model", "--help").out
+	require.Regexp(t, `(?s)\n  info .*For experts: tokens, sort\n`, help)
+	require.NotContains(t, help, "\n  tokens ")
+	require.Contains(t, call(t, nil, "model", "tokens", "--help").out, "--text")
 }

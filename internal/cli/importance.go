@@ -8,11 +8,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/paretopress/paretopress/evalworker"
-	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -37,7 +37,7 @@ func (s *session) exportImportance(cmd *cobra.Command, args []string, out string
 	model := in.Model
 	switch {
 	case len(args) > 0:
-		if o.Folder, err = s.findRun(args[0]); err != nil {
+		if o.Folder, err = s.catalog.FindRun(args[0]); err != nil {
 			return err
 		}
 		job, err := jobs.ReadRun(o.Folder)
@@ -52,33 +52,33 @@ func (s *session) exportImportance(cmd *cobra.Command, args []string, out string
 	case o.MaxWindows < 1:
 		return fault.BadSetting("max-seqs", "%d, want at least 1 window", o.MaxWindows)
 	}
-	if err := (configuration{text: in.Text, numerics: in.Numerics, seqLen: in.SeqLen}).check(); err != nil {
+	if err := resolve.CheckScoring(score.Input{Text: in.Text, Numerics: in.Numerics, SeqLen: in.SeqLen}); err != nil {
 		return err
 	}
 	o.Out = fileIn(out, exportName(jobs.Run{Model: model}.ModelName(), "")+"-imatrix.gguf")
 	if o.Folder == "" {
-		if _, o.Model, err = s.fetchModel(cmd.Context(), in.Model); err != nil {
+		if _, o.Model, err = s.resolver.FetchModel(cmd.Context(), in.Model); err != nil {
 			return err
 		}
 	}
-	w := evalworker.NewWorkbench(s.options())
+	w := evalworker.NewWorkbench(s.resolver.Options())
 	defer func() { _ = w.Close() }()
-	p := s.newProgress()
-	res, err := w.Importance(cmd.Context(), o, func(now payload.Progress) { p.report("imatrix", now.Unit, now.Done, now.Total, now.Note) })
+	p := s.NewProgress()
+	res, err := w.Importance(cmd.Context(), o, func(now payload.Progress) { p.Report("imatrix", now.Unit, now.Done, now.Total, now.Note) })
 	if err == nil {
-		p.finish("imatrix", "")
+		p.Finish("imatrix", "")
 	}
-	p.close()
+	p.Close()
 	if err != nil {
 		return err
 	}
-	if s.json {
-		return s.printJSON(res)
+	if s.JSON {
+		return s.PrintJSON(res)
 	}
-	s.printf("path    %s\n", res.Path)
-	s.printf("size    %s, %d matrices on %s tokens\n", megabytes(res.Bytes), res.Tensors, count(res.Tokens))
+	s.Printf("path    %s\n", res.Path)
+	s.Printf("size    %s, %d matrices on %s tokens\n", ui.Megabytes(res.Bytes), res.Tensors, ui.Count(res.Tokens))
 	if res.Unread > 0 {
-		s.printf("note    %d of %d matrices of experts read no token: a longer text, or one of more kinds, reaches more\n", res.Unread, res.Experts)
+		s.Printf("note    %d of %d matrices of experts read no token: a longer text, or one of more kinds, reaches more\n", res.Unread, res.Experts)
 	}
 	return nil
 }
@@ -96,12 +96,4 @@ func only(cmd *cobra.Command, why string, names []string) error {
 		return fault.Usage("--%s %s: leave out %s", names[0], why, strings.Join(others, ", "))
 	}
 	return nil
-}
-
-// sayImportance says which matrices of a model the importance file of a job does not know.
-func (s *session) sayImportance(job jobs.Run, ck *model.Checkpoint) {
-	lacks, err := inputs.WithoutImportance(ck, job)
-	if err == nil && len(lacks) > 0 { // errors were found before
-		s.say("note    %s says nothing of %d matrices, such as %s: all their inputs count alike", job.Imatrix, len(lacks), lacks[0])
-	}
 }

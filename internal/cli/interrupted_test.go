@@ -1,33 +1,16 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/workflows/payload"
 )
-
-// A panic of the display is told once and ends nothing else.
-func TestBrokenDisplay(t *testing.T) {
-	t.Parallel()
-	var out bytes.Buffer
-	p := &progress{out: &out, tasks: map[string]*task{}, now: func() time.Time { panic("no time") }}
-	for range 3 {
-		p.show(payload.Status{Phase: payload.PhasePrepare})
-		p.finishAll()
-	}
-	p.close()
-	if got := out.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "no time") {
-		t.Errorf("got\n%s", got)
-	}
-}
 
 // smallDisk mounts a disk of 3 MiB.
 func smallDisk(t *testing.T) (dir string) {
@@ -72,7 +55,7 @@ func TestJobsThatStandStill(t *testing.T) {
 		}
 		job := jobs.Run{Budget: 150_000}
 		job.SetDefaults()
-		if err := makeFolder(jobLocation{id: id, folder: folder}, func() error { return job.Write(folder) }); err != nil {
+		if err := (catalog.Location{ID: id, Folder: folder}).Create(func() error { return job.Write(folder) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -80,7 +63,7 @@ func TestJobsThatStandStill(t *testing.T) {
 	if err := jobs.Limit(stopped, 250_000, 0); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(stopped, stateInterrupted), nil, 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(stopped, catalog.StateInterrupted), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	got := call(t, env, "jobs")
@@ -98,7 +81,7 @@ func TestJobsThatStandStill(t *testing.T) {
 	if got := call(t, env, "jobs", "cancel", "crashed"); got.code != 0 || !strings.Contains(got.out, "crashed is cancelled") {
 		t.Errorf("cancel: exit code %d: %s%s", got.code, got.err, got.out)
 	}
-	if got := call(t, env, "jobs"); !strings.Contains(got.out, stateCancelled) {
+	if got := call(t, env, "jobs"); !strings.Contains(got.out, catalog.StateCancelled) {
 		t.Errorf("not cancelled:\n%s", got.out)
 	}
 	if got := call(t, env, "run", "--resume", "--out", stopped, "--seed", "3", "--budget", "2M"); got.code != exitUsage || !strings.Contains(got.err, "--seed") || strings.Contains(got.err, "--budget") {
@@ -117,15 +100,15 @@ func TestWhyJobsStandStill(t *testing.T) {
 	}
 	job := jobs.Run{}
 	job.SetDefaults()
-	if err := makeFolder(jobLocation{id: "one", folder: folder}, func() error { return job.Write(folder) }); err != nil {
+	if err := (catalog.Location{ID: "one", Folder: folder}).Create(func() error { return job.Write(folder) }); err != nil {
 		t.Fatal(err)
 	}
-	for _, state := range []string{stateKilled, stateFailed, stateCancelled, stateInterrupted, stateKilled, ""} {
-		if err := markStopped(folder, state); err != nil {
+	for _, state := range []string{catalog.StateKilled, catalog.StateFailed, catalog.StateCancelled, catalog.StateInterrupted, catalog.StateKilled, ""} {
+		if err := catalog.MarkStopped(folder, state); err != nil {
 			t.Fatal(err)
 		}
-		row, err := readJobRow("one", folder)
-		if want := cmp.Or(state, stateUnfinished); err != nil || row.State != want {
+		row, err := catalog.ReadRow("one", folder)
+		if want := cmp.Or(state, catalog.StateUnfinished); err != nil || row.State != want {
 			t.Errorf("%q, want %q, %v", row.State, want, err)
 		}
 	}

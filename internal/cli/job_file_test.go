@@ -25,9 +25,9 @@ func jobOf(t *testing.T, file string, args ...string) (jobs.Run, error) {
 	require.NoError(t, flags.Parse(args))
 	r, err := requestOf[jobs.Run](flags, startFlags{file: name})
 	if err != nil {
-		return r.job, err
+		return r.Job, err
 	}
-	return r.checked("")
+	return r.Checked("")
 }
 
 // Whatever a flag takes, a job's file takes.

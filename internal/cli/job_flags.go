@@ -8,39 +8,42 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/launch"
+	"github.com/paretopress/paretopress/internal/resolve"
 )
 
 // startFlags are the flags of run, finetune and nas that are no part of the job.
 type startFlags struct {
 	file string
-	where
-	ports ports
+	catalog.Where
+	ports launch.Ports
 }
 
 // portFlags adds the flags for the ports of the embedded server.
 func (sf *startFlags) portFlags(f *pflag.FlagSet) {
-	f.IntVar(&sf.ports.server, "port", 0, "port of the embedded server (0: a free one)")
-	f.IntVar(&sf.ports.ui, "ui-port", 0, "port of the embedded UI (0: a free one)")
+	f.IntVar(&sf.ports.Server, "port", 0, "port of the embedded server (0: a free one)")
+	f.IntVar(&sf.ports.UI, "ui-port", 0, "port of the embedded UI (0: a free one)")
 }
 
 // requestOf returns the request that the flags of a command and its job's file make.
-func requestOf[J anyJob](flags *pflag.FlagSet, sf startFlags) (request[J], error) {
-	file, err := readJobFile(sf.file)
+func requestOf[J resolve.Job](flags *pflag.FlagSet, sf startFlags) (resolve.Request[J], error) {
+	file, err := resolve.ReadJobFile(sf.file)
 	if err != nil {
-		return request[J]{}, err
+		return resolve.Request[J]{}, err
 	}
-	r, err := newRequest[J](file, settingsOf(flags, hasKey[J]), func(key string) bool { return flags.Lookup(key) != nil })
-	r.where = sf.where
+	r, err := resolve.NewRequest[J](file, settingsOf(flags, resolve.HasKey[J]), func(key string) bool { return flags.Lookup(key) != nil })
+	r.Where = sf.Where
 	return r, err
 }
 
 // settingsOf returns the given flags whose names want accepts.
-func settingsOf(flags *pflag.FlagSet, want func(key string) bool) (all []setting) {
+func settingsOf(flags *pflag.FlagSet, want func(key string) bool) (all []resolve.Setting) {
 	flags.Visit(func(f *pflag.Flag) {
 		if want(f.Name) {
-			all = append(all, setting{key: f.Name, value: textOf(f)})
+			all = append(all, resolve.Setting{Key: f.Name, Value: textOf(f)})
 		}
 	})
 	return all
@@ -58,41 +61,41 @@ func textOf(f *pflag.Flag) string {
 func (s *session) jobOfFlags(ctx context.Context, flags *pflag.FlagSet) (jobs.Run, error) {
 	r, err := requestOf[jobs.Run](flags, startFlags{})
 	if err != nil {
-		return r.job, err
+		return r.Job, err
 	}
-	return s.buildJob(ctx, runRequest{request: r})
+	return s.resolver.BuildJob(ctx, resolve.RunRequest{Request: r})
 }
 
 // setFromFile sets those flags of a command that its job has no field for, such as --out, as its
 // job's file says, unless the command line has them.
 func setFromFile(cmd *cobra.Command) error {
-	ofJob, ok := map[string]func(string) bool{"run": hasKey[jobs.Run], "finetune": hasKey[jobs.Training], "nas": hasKey[jobs.Subnets]}[cmd.Name()]
+	ofJob, ok := map[string]func(string) bool{"run": resolve.HasKey[jobs.Run], "finetune": resolve.HasKey[jobs.Training], "nas": resolve.HasKey[jobs.Subnets]}[cmd.Name()]
 	flags := cmd.Flags()
 	if !ok {
 		return nil
 	}
-	file, err := readJobFile(flags.Lookup("file").Value.String())
+	file, err := resolve.ReadJobFile(flags.Lookup("file").Value.String())
 	if err != nil {
 		return err
 	}
 	sized := anyChanged(flags, "size", "bpw", "target", "write")
-	for _, s := range file.settings {
-		f := flags.Lookup(s.key)
-		if ofJob(s.key) || f == nil || f.Changed {
+	for _, s := range file.Settings {
+		f := flags.Lookup(s.Key)
+		if ofJob(s.Key) || f == nil || f.Changed {
 			continue
 		}
-		if s.key == "size" || s.key == "bpw" { // of run: a target by another name
+		if s.Key == "size" || s.Key == "bpw" { // of run: a target by another name
 			if sized {
 				continue
 			}
-			for _, other := range file.settings {
-				if other.key == "target" || other.key == "write" {
-					return fault.Usage("%s:%d: %s and %s are the same; give one of them", file.name, s.line, s.key, other.key)
+			for _, other := range file.Settings {
+				if other.Key == "target" || other.Key == "write" {
+					return fault.Usage("%s:%d: %s and %s are the same; give one of them", file.Name, s.Line, s.Key, other.Key)
 				}
 			}
 		}
-		if err := flags.Set(s.key, s.text(f.Value.Type())); err != nil {
-			return file.invalid(s, f.Value.Type(), errors.Unwrap(err))
+		if err := flags.Set(s.Key, s.Text(f.Value.Type())); err != nil {
+			return file.Invalid(s, f.Value.Type(), errors.Unwrap(err))
 		}
 	}
 	return nil

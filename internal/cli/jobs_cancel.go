@@ -4,24 +4,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/launch"
 	"github.com/paretopress/paretopress/workflows"
 )
 
 // idleError is the error for a job that no server has at work, and that is to be changed.
 type idleError struct {
-	row    jobRow
+	row    catalog.Row
 	resume string // the command that goes on with it
 }
 
 func (e idleError) Error() string {
-	if e.row.State == stateQuick {
+	if e.row.State == catalog.StateQuick {
 		return fmt.Sprintf("%s is %s: there is nothing left to change; it searches for a better file after: %s", e.row.ID, e.row.State, e.resume)
 	}
-	if e.row.done() {
+	if e.row.Done() {
 		return fmt.Sprintf("%s is %s: there is nothing left to change", e.row.ID, e.row.State)
 	}
 	return fmt.Sprintf("%s is not running; continue it with: %s", e.row.ID, e.resume)
@@ -29,29 +30,29 @@ func (e idleError) Error() string {
 
 // idle returns the error for a job that is not at work.
 func (s *session) idle(id, folder string) error {
-	row, err := readJobRow(id, folder)
+	row, err := catalog.ReadRow(id, folder)
 	if err != nil {
 		return err
 	}
-	return idleError{row: row, resume: s.resumeCommand(id)}
+	return idleError{row: row, resume: s.launcher.ResumeCommand(id)}
 }
 
 // checkAtWork returns an [idleError] if a job that has a folder here is not at work on the server,
 // and an error with the state of any other job that has ended there.
-func (s *session) checkAtWork(ctx context.Context, b *backend, id string) error {
-	_, running, err := b.running(ctx, id)
+func (s *session) checkAtWork(ctx context.Context, b *launch.Backend, id string) error {
+	_, running, err := b.Running(ctx, id)
 	if err != nil || running {
 		return err
 	}
-	folder, unknown := s.findJob(id, "run")
-	if unknown != nil || stopReason(folder) == stateDetached {
-		switch row, err := b.serverRow(ctx, id); {
+	folder, unknown := s.catalog.FindJob(id, "run")
+	if unknown != nil || catalog.StopReason(folder) == catalog.StateDetached {
+		switch row, err := b.ServerRow(ctx, id); {
 		case err != nil:
 			return err
-		case row.State == stateFailed && row.Folder == "":
+		case row.State == catalog.StateFailed && row.Folder == "":
 			return fmt.Errorf("%s was refused, and has to be handed over again: %s", id, row.Why)
 		case !row.Ended.IsZero(): // no idleError, since no folder here has the job's state
-			return errors.New(idleError{row: row, resume: s.resumeCommand(id)}.Error())
+			return errors.New(idleError{row: row, resume: s.launcher.ResumeCommand(id)}.Error())
 		}
 	}
 	if unknown != nil {
@@ -66,12 +67,12 @@ func (s *session) jobCancelCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := s.withJob(cmd.Context(), args[0], s.jobCancel)
 			var idle idleError
-			if !errors.As(err, &idle) || idle.row.done() {
+			if !errors.As(err, &idle) || idle.row.Done() {
 				return err
 			}
 			// The database of a server that was killed may have the job still: the next one halts
 			// it.
-			if err := markStopped(idle.row.Folder, stateCancelled); err != nil {
+			if err := catalog.MarkStopped(idle.row.Folder, catalog.StateCancelled); err != nil {
 				return err
 			}
 			return s.printCancelled(idle.row.ID, "is cancelled")
@@ -79,45 +80,32 @@ func (s *session) jobCancelCommand() *cobra.Command {
 	}
 }
 
-// cancelPatience is how long a cancelled job with a store may take for the report of what it has
-// found, which only this machine can write.
-const cancelPatience = 20 * time.Second
-
-// ended waits until a job has ended, at most the given time.
-func (b *backend) ended(ctx context.Context, id string, patience time.Duration) {
-	for began := time.Now(); ctx.Err() == nil && time.Since(began) < patience; time.Sleep(pollInterval) {
-		if _, running, err := b.running(ctx, id); err == nil && !running {
-			return
-		}
-	}
-}
-
 // jobCancel cancels a job that is at work.
-func (s *session) jobCancel(ctx context.Context, b *backend, id string) error {
+func (s *session) jobCancel(ctx context.Context, b *launch.Backend, id string) error {
 	if err := s.checkAtWork(ctx, b, id); err != nil {
 		return err
 	}
-	if err := workflows.Cancel(ctx, b.client, id); err != nil {
+	if err := workflows.Cancel(ctx, b.Client, id); err != nil {
 		return err
 	}
-	if folder, err := s.findJob(id, "run"); err == nil { // no command may be there to note it
-		if err := markStopped(folder, stateCancelled); err != nil {
+	if folder, err := s.catalog.FindJob(id, "run"); err == nil { // no command may be there to note it
+		if err := catalog.MarkStopped(folder, catalog.StateCancelled); err != nil {
 			return err
 		}
-		if err := s.serveHomeSteps(ctx, b, folder); err != nil {
+		if err := s.launcher.ServeHomeSteps(ctx, b, folder); err != nil {
 			return err
 		}
-		if s.remote != nil {
-			b.ended(ctx, id, cancelPatience)
+		if s.launcher.Remote != nil {
+			b.Ended(ctx, id, launch.CancelPatience)
 		}
 	}
 	return s.printCancelled(id, "is being cancelled")
 }
 
 func (s *session) printCancelled(id, what string) error {
-	if s.json {
-		return s.printJSON(map[string]string{"cancelled": id})
+	if s.JSON {
+		return s.PrintJSON(map[string]string{"cancelled": id})
 	}
-	s.printf("%s %s; its folder stays, and --resume continues from there\n", id, what)
+	s.Printf("%s %s; its folder stays, and --resume continues from there\n", id, what)
 	return nil
 }

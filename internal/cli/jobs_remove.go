@@ -7,17 +7,15 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/spf13/cobra"
 
-	"github.com/paretopress/paretopress/evalworker"
-	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/internal/start"
+	"github.com/paretopress/paretopress/internal/launch"
+	"github.com/paretopress/paretopress/internal/ui"
 )
 
 func (s *session) jobRemoveCommand() *cobra.Command {
@@ -43,41 +41,16 @@ func (s *session) jobRemoveCommand() *cobra.Command {
 	return cmd
 }
 
-// removeFiles removes what a job has written into its folder; its models only if all is set.
-func (k jobKind) removeFiles(folder string, all bool) error {
-	var keep []string
-	if !all {
-		keep = k.names.Names(jobdir.Product)
-	}
-	if k != runKind {
-		return k.names.Remove(folder, keep...)
-	}
-	if f, err := front.Read(folder); all && err == nil {
-		replaced := evalworker.ReplacedFiles(folder)
-		for _, file := range f.Files {
-			if slices.Contains(replaced, file.Path) {
-				continue
-			}
-			for _, name := range append(file.Names(), start.ModelfileOf(file.Path)) {
-				if err := jobdir.RemoveModel(filepath.Join(folder, name)); err != nil {
-					return err
-				}
-			}
-		}
-	}
-	return k.names.Remove(folder, append(keep, jobs.UserFiles(folder)...)...)
-}
-
 // removeJob removes what a job has written, and its folder if nothing else is in it.
 func (s *session) removeJob(ctx context.Context, name string, all bool) error {
-	folder, err := s.findJob(name, "run")
-	if err != nil && (s.external() || s.store != "") {
+	folder, err := s.catalog.FindJob(name, "run")
+	if err != nil && (s.launcher.Elsewhere() || s.launcher.Store != "") {
 		return fault.Usage("%s has no folder on this machine; paretopress store prune %[1]s removes one in a store, and the server lists a job until its namespace's retention is over", name)
 	}
 	if err != nil {
 		return err
 	}
-	k, err := kindAt(folder)
+	k, err := catalog.KindAt(folder)
 	if err != nil {
 		return err
 	}
@@ -85,30 +58,30 @@ func (s *session) removeJob(ctx context.Context, name string, all bool) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := s.useJobServer(folder); err != nil {
+	if err := s.launcher.UseJobServer(folder); err != nil {
 		return err
 	}
-	if b, err := s.connect(ctx); err == nil {
-		_, running, err := b.running(ctx, id)
-		b.close(s)
+	if b, err := s.launcher.Connect(ctx); err == nil {
+		_, running, err := b.Running(ctx, id)
+		b.Close()
 		if err != nil {
 			return err
 		}
-		if running && !interrupted(folder) {
-			return fault.Usage("%s is at work: end it first with paretopress jobs cancel %s%s", id, id, s.serverFlags())
+		if running && !catalog.Interrupted(folder) {
+			return fault.Usage("%s is at work: end it first with paretopress jobs cancel %s%s", id, id, s.launcher.ServerFlags())
 		}
-	} else if !errors.Is(err, errNoServer) {
+	} else if !errors.Is(err, launch.ErrNoServer) {
 		return err
 	}
 	before, _, err := durable.DiskUse(folder)
 	if err != nil {
 		return err
 	}
-	if err := k.removeFiles(folder, all); err != nil {
+	if err := k.RemoveFiles(folder, all); err != nil {
 		return err
 	}
-	if entry := filepath.Join(s.runsDir(), id); id != "" && s.data != "" && entry != folder {
-		if info, err := os.Lstat(entry); err == nil && !info.IsDir() && !s.isListed(id) { // else a copy was removed
+	if entry := filepath.Join(s.catalog.RunsDir(), id); id != "" && s.catalog.Data != "" && entry != folder {
+		if info, err := os.Lstat(entry); err == nil && !info.IsDir() && !s.catalog.IsListed(id) { // else a copy was removed
 			if err := os.Remove(entry); err != nil {
 				return err
 			}
@@ -125,13 +98,13 @@ func (s *session) removeJob(ctx context.Context, name string, all bool) error {
 	if err != nil {
 		return err
 	}
-	if s.json {
-		return s.printJSON(map[string]any{"run": id, "freed": before - after, "left": after})
+	if s.JSON {
+		return s.PrintJSON(map[string]any{"run": id, "freed": before - after, "left": after})
 	}
 	rest := ""
 	if len(left) > 0 {
-		rest = fmt.Sprintf("; %s of models and other files stay in %s", megabytes(after), folder)
+		rest = fmt.Sprintf("; %s of models and other files stay in %s", ui.Megabytes(after), folder)
 	}
-	s.printf("%s is removed, %s are free%s\n", id, megabytes(before-after), rest)
+	s.Printf("%s is removed, %s are free%s\n", id, ui.Megabytes(before-after), rest)
 	return nil
 }

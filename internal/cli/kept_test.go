@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/paretopress/paretopress/internal/modeltest"
+	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
 )
@@ -24,13 +25,13 @@ func TestLinesOfGridsAndMTP(t *testing.T) {
 		{Name: "blk.1.ffn_down.weight", Params: 1, Levels: []search.Choice{{Name: "grid-q4_0", Bytes: 500_000}}},
 		{Name: "blk.2.ffn_up.weight", Params: 1, Levels: []search.Choice{{Name: "q8_0", Bytes: 70_000}}},
 	}}
-	var on sizeCheck
-	on.noteKept(ck.Config(), s, false)
-	require.Len(t, on.remarks, 2)
-	require.Regexp(t, `^grid +1 of 3 matrices lie on the grid of q4_0.* from 1\.58 MB on$`, on.remarks[0])
-	require.Regexp(t, `^mtp .* in q8_0, 70\.0 kB `, on.remarks[1])
+	var on resolve.SizeCheck
+	on.NoteKept(ck.Config(), s, false)
+	require.Len(t, on.Remarks, 2)
+	require.Regexp(t, `^grid +1 of 3 matrices lie on the grid of q4_0.* from 1\.58 MB on$`, on.Remarks[0])
+	require.Regexp(t, `^mtp .* in q8_0, 70\.0 kB `, on.Remarks[1])
 
-	s.Units, on = s.Units[:1], sizeCheck{}
-	on.noteKept(ck.Config(), s, false)
-	require.Empty(t, on.remarks)
+	s.Units, on = s.Units[:1], resolve.SizeCheck{}
+	on.NoteKept(ck.Config(), s, false)
+	require.Empty(t, on.Remarks)
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"math"
 	"os"
 	"path/filepath"
@@ -9,8 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/paretopress/paretopress/internal/jobs"
-	library "github.com/paretopress/paretopress/internal/llama"
 	"github.com/paretopress/paretopress/internal/llama/llamatest"
 	"github.com/paretopress/paretopress/internal/modeltest"
 )
@@ -106,32 +103,5 @@ func TestLlamaFolderIsKept(t *testing.T) {
 	r := call(t, env, "run", "--model", mixture, "--text", text, "--seq-len", "50", "--size", "600kB", "--heal", "best")
 	if r.code == 0 || !strings.Contains(r.err, "--heal: fine-tuning needs gradients") {
 		t.Errorf("exit code %d, %s", r.code, r.err)
-	}
-}
-
-// TestCardIsPreferred: new runs use a graphics card, unless they need what only the engine does.
-func TestCardIsPreferred(t *testing.T) {
-	for _, x := range []struct {
-		job  jobs.Run
-		card bool
-		want string
-	}{
-		{jobs.Run{Model: "m.gguf", Deployable: jobs.DeployableGGUF}, true, jobs.EvaluatorLlama},
-		{jobs.Run{Model: "m.gguf", Deployable: jobs.DeployableGGUF}, false, ""},
-		{jobs.Run{Model: "m.gguf", Deployable: jobs.DeployableGGUF, Evaluator: jobs.EvaluatorEngine}, true, jobs.EvaluatorEngine},
-		{jobs.Run{Model: "m.gguf", Deployable: jobs.DeployableGGUF, Heal: "best"}, true, ""},
-		{jobs.Run{Model: "m.gguf", Deployable: jobs.DeployableVLLM}, true, ""},
-		{jobs.Run{Model: jobs.Builtin, Deployable: jobs.DeployableGGUF}, true, ""},
-	} {
-		var said strings.Builder
-		s := &session{Options: Options{Stderr: &said, Getenv: func(string) string { return "" }}, data: t.TempDir()}
-		s.card = func(context.Context) (library.Device, bool) {
-			return library.Device{Name: "CUDA0", Description: "a card", GPU: true}, x.card
-		}
-		err := s.preferCard(t.Context(), &x.job, false)
-		used := x.card && x.want == jobs.EvaluatorLlama
-		if err != nil || x.job.Evaluator != x.want || (x.job.Numerics == jobs.NumericsFast) != used || used != strings.Contains(said.String(), "a card: llama.cpp scores there") {
-			t.Errorf("%+v: evaluator %q, said %q, %v", x.job, x.job.Evaluator, said.String(), err)
-		}
 	}
 }

@@ -1,12 +1,12 @@
 package cli
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/modeltest"
 )
@@ -57,7 +57,7 @@ func TestJobInTwoPlaces(t *testing.T) {
 	if o["folder"] != sizes || o["run"] == filepath.Base(own) {
 		t.Errorf("%v", o)
 	}
-	if found, err := (&session{data: env["PARETOPRESS_DATA"]}).findRun(o["run"].(string)); found != sizes {
+	if found, err := (&catalog.Catalog{Data: env["PARETOPRESS_DATA"]}).FindRun(o["run"].(string)); found != sizes {
 		t.Errorf("%v is found in %q, %v", o["run"], found, err)
 	}
 
@@ -110,34 +110,6 @@ func TestUnfinishedElsewhere(t *testing.T) {
 	}
 }
 
-// TestIDs checks that commands can take the ids of jobs, whatever the letters of their names, and
-// that jobs of earlier versions keep theirs.
-func TestIDs(t *testing.T) {
-	t.Parallel()
-	s := session{data: t.TempDir()}
-	for name, want := range map[string]string{"small-quant": "small-quant-", "模型-quant": "job-quant-", "--x": "job-x-"} {
-		if id, folder, err := s.known(name, nil); err != nil || folder != "" || !strings.HasPrefix(id, want) {
-			t.Errorf("%s: id %s in %q, %v", name, id, folder, err)
-		}
-	}
-	some := t.TempDir()
-	if err := (jobs.Run{}).Write(some); err != nil {
-		t.Fatal(err)
-	}
-	key, err := runKey(some)
-	if err != nil {
-		t.Fatal(err)
-	}
-	id := jobID("模型", key)
-	folder := filepath.Join(s.runsDir(), id)
-	if err := errors.Join(jobs.Run{}.Write(folder), jobs.WriteID(folder, id)); err != nil {
-		t.Fatal(err)
-	}
-	if got, at, err := s.known("模型", key); err != nil || got != id || at != folder {
-		t.Errorf("an earlier job has the id %s in %s, had %s in %s, %v", got, at, id, folder, err)
-	}
-}
-
 // TestOutOfTheUser checks that no job is begun among files that it would write over, nor in the
 // folder of its model, and that others are no obstacle.
 func TestOutOfTheUser(t *testing.T) {
@@ -173,14 +145,6 @@ func TestOutOfTheUser(t *testing.T) {
 	write("texts/text.txt")
 	if r := call(t, env, "nas", "--dry-run", "--out", filepath.Join(dir, "texts")); r.code != 2 || !strings.Contains(r.err, "text.txt") {
 		t.Errorf("%+v", r)
-	}
-}
-
-// TestUnlike checks that what makes another job of the same folder is named.
-func TestUnlike(t *testing.T) {
-	t.Parallel()
-	if got := (where{}).unlike([]byte("a: 1\nb: [x]\nc: 2\na-digest: 1"), []byte("a: 1\nb: [y]\nd: 2")); got != " (--b, --c, --d)" {
-		t.Errorf("%q", got)
 	}
 }
 

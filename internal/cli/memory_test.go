@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/paretopress/paretopress/internal/resolve"
 )
 
 // TestModelMemory checks the memory of the builtin model, which has 6 layers with 2 heads of 32
@@ -82,15 +84,6 @@ func TestMemoryWithoutUnit(t *testing.T) {
 	}
 }
 
-// TestSameSize checks that the spelling of a size does not make another job of it.
-func TestSameSize(t *testing.T) {
-	for size, want := range map[string]string{"8G": "8GB", "8gb": "8GB", " 4.5 gib": "4.5GiB", "900M": "900MB", "5k": "5kB", "": "", "12": "12", "8 things": "8things"} {
-		if got := sameSize(size); got != want {
-			t.Errorf("%q: %q, want %q", size, got, want)
-		}
-	}
-}
-
 // TestMaxMemory checks that Go keeps to the memory that a command is given, unless GOMEMLIMIT says
 // otherwise, and that a quarter of it is for caches.
 func TestMaxMemory(t *testing.T) {
@@ -113,14 +106,14 @@ func TestMaxMemory(t *testing.T) {
 		{[]string{"--max-memory", "400MB"}, func(string) string { return "" }, 400e6, 100e6},
 		{[]string{"--max-memory", "600MB", "--cache-memory", "0"}, func(string) string { return "" }, 600e6, -1},
 	} {
-		var m cacheMemory
+		var m resolve.CacheMemory
 		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-		m.flag(flags)
+		memoryFlags(flags, &m)
 		if err := errors.Join(flags.Parse(c.args), limitMemory(flags, c.getenv)); err != nil {
 			t.Fatal(err)
 		}
-		if got := debug.SetMemoryLimit(-1); got != c.limit || m.size() != c.cache {
-			t.Errorf("%v: a limit of %d bytes and %d for caches, want %d and %d", c.args, got, m.size(), c.limit, c.cache)
+		if got := debug.SetMemoryLimit(-1); got != c.limit || m.Size() != c.cache {
+			t.Errorf("%v: a limit of %d bytes and %d for caches, want %d and %d", c.args, got, m.Size(), c.limit, c.cache)
 		}
 	}
 }

@@ -60,16 +60,16 @@ the first, which is far better than to choose by weights alone.`,
 
 // sort writes a model with sorted channels and KV heads.
 func (s *session) sort(ctx context.Context, in evalworker.SortInput) (err error) {
-	if _, in.Model, err = s.fetchModel(ctx, in.Model); err != nil {
+	if _, in.Model, err = s.resolver.FetchModel(ctx, in.Model); err != nil {
 		return err
 	}
-	w := evalworker.NewWorkbench(s.options())
+	w := evalworker.NewWorkbench(s.resolver.Options())
 	defer w.Close()
-	p := s.newProgress()
-	defer p.close()
-	_, err = w.Sort(ctx, in, func(now payload.Progress) { p.report("sort", now.Unit, now.Done, now.Total, now.Note) })
+	p := s.NewProgress()
+	defer p.Close()
+	_, err = w.Sort(ctx, in, func(now payload.Progress) { p.Report("sort", now.Unit, now.Done, now.Total, now.Note) })
 	if err == nil {
-		p.finish("sort", in.Out)
+		p.Finish("sort", in.Out)
 	}
 	return err
 }
@@ -78,7 +78,7 @@ func (s *session) modelTokens(ctx context.Context, ref, text string) error {
 	if text == "" {
 		return fault.BadSetting("text", "no text given")
 	}
-	ck, err := s.openAny(ctx, ref)
+	ck, err := s.resolver.OpenAny(ctx, ref)
 	if err != nil {
 		return err
 	}
@@ -87,10 +87,10 @@ func (s *session) modelTokens(ctx context.Context, ref, text string) error {
 		return err
 	}
 	if err := inputs.CheckConversations(ck, text); err != nil {
-		s.sayRefused(err)
+		s.resolver.SayRefused(err)
 	}
-	if s.json {
-		return s.printJSON(struct {
+	if s.JSON {
+		return s.PrintJSON(struct {
 			IDs []int32 `json:"ids"`
 		}{ids})
 	}

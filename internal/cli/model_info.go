@@ -10,6 +10,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -71,7 +72,7 @@ func (s *session) modelInfoCommand() *cobra.Command {
 }
 
 func (s *session) modelInfo(ctx context.Context, ref string, o memoryOptions) error {
-	ck, err := s.openAny(ctx, ref)
+	ck, err := s.resolver.OpenAny(ctx, ref)
 	if err != nil {
 		return err
 	}
@@ -88,21 +89,21 @@ func (s *session) modelInfo(ctx context.Context, ref string, o memoryOptions) er
 	if r.Memory, err = s.memory(ctx, ck, o); err != nil {
 		return err
 	}
-	if s.json {
-		return s.printJSON(r)
+	if s.JSON {
+		return s.PrintJSON(r)
 	}
-	s.printf("architecture  %s\nparameters    %d\nbytes         %d\nlayers        %d\n", r.Architecture, r.Parameters, r.Bytes, r.Layers)
+	s.Printf("architecture  %s\nparameters    %d\nbytes         %d\nlayers        %d\n", r.Architecture, r.Parameters, r.Bytes, r.Layers)
 	if r.Hidden > 0 { // as the metadata of every file of llama.cpp's converter say
-		s.printf("hidden        %d, FFN %d, %d heads, %d key-value heads\n", r.Hidden, r.FFN, r.Heads, r.KVHeads)
+		s.Printf("hidden        %d, FFN %d, %d heads, %d key-value heads\n", r.Hidden, r.FFN, r.Heads, r.KVHeads)
 	}
 	if r.Experts > 0 {
-		s.printf("experts       %d in a layer, of which a token uses %d\n", r.Experts, r.ExpertsUsed)
+		s.Printf("experts       %d in a layer, of which a token uses %d\n", r.Experts, r.ExpertsUsed)
 	}
-	s.printf("vocabulary    %d (head tied to the embeddings: %t)\ndigest        %s\n\n", r.Vocabulary, r.TiedHead, r.Digest)
+	s.Printf("vocabulary    %d (head tied to the embeddings: %t)\ndigest        %s\n\n", r.Vocabulary, r.TiedHead, r.Digest)
 	s.printMatrices(r.Matrices)
 	s.printMemory(r.Memory, ref)
 	if !evaluator.InEngine(c) {
-		s.printf("\nThe engine does not compute this model: run and eval need llama.cpp's libraries, and export --config rounds its matrices without them.\n")
+		s.Printf("\nThe engine does not compute this model: run and eval need llama.cpp's libraries, and export --config rounds its matrices without them.\n")
 	}
 	return nil
 }
@@ -154,7 +155,7 @@ func (s *session) printMatrices(list []matrixReport) {
 		if k.Count > 1 {
 			shape = fmt.Sprintf("%d of %s", k.Count, shape)
 		}
-		rows = append(rows, []string{k.Unit, fmt.Sprint(k.units), shape, k.Type, megabytes(k.Bytes)})
+		rows = append(rows, []string{k.Unit, fmt.Sprint(k.units), shape, k.Type, ui.Megabytes(k.Bytes)})
 	}
-	table(s.Stdout, []string{"unit", ">units", ">weights", "type", ">size"}, rows)
+	ui.Table(s.Stdout, []string{"unit", ">units", ">weights", "type", ">size"}, rows)
 }

@@ -7,7 +7,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/launch"
+	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -50,10 +53,10 @@ is the current step. Every flag can also be a key of a YAML file given with -f.`
 	f.SortFlags = false
 	subnetsFlags(f, &job)
 	f.StringVarP(&sf.file, "file", "f", "", "YAML file with the job")
-	f.StringVar(&sf.out, "out", "", "folder for all steps (default: runs/ID in the data folder)")
-	f.BoolVar(&sf.resume, "resume", false, "resume the job in --out, or the same job as before")
-	f.BoolVar(&sf.dry, "dry-run", false, "only print the job and what its steps take")
-	s.cache.flag(f)
+	f.StringVar(&sf.Out, "out", "", "folder for all steps (default: runs/ID in the data folder)")
+	f.BoolVar(&sf.Resume, "resume", false, "resume the job in --out, or the same job as before")
+	f.BoolVar(&sf.Dry, "dry-run", false, "only print the job and what its steps take")
+	memoryFlags(f, &s.resolver.Cache)
 	s.storeFlag(f)
 	s.teamFlags(f)
 	sf.portFlags(f)
@@ -86,40 +89,40 @@ func subnetsFlags(f *pflag.FlagSet, j *jobs.Subnets) {
 }
 
 // nas starts or resumes a search for subnetworks and prints its fronts.
-func (s *session) nas(ctx context.Context, r request[jobs.Subnets], on ports) error {
-	p, err := s.planSubnets(ctx, r)
+func (s *session) nas(ctx context.Context, r resolve.Request[jobs.Subnets], on launch.Ports) error {
+	p, err := s.resolver.PlanSubnets(ctx, r)
 	if err != nil {
 		return err
 	}
-	if r.dry {
-		return s.dryRunSubnets(ctx, p)
+	if r.Dry {
+		return s.printer.DryRunSubnets(ctx, p)
 	}
-	if p.exists && !r.resume {
-		if left, err := stepLeft(p.folder, p.job); err != nil {
+	if p.Exists && !r.Resume {
+		if left, err := catalog.StepLeft(p.Folder, p.Job); err != nil {
 			return err
 		} else if left == "" {
-			s.say("this job was done before; its fronts are below (--seed N searches again)")
-			return s.printSubnets(p, nil, 0)
+			s.Say("this job was done before; its fronts are below (--seed N searches again)")
+			return s.printer.PrintSubnets(p, nil, 0)
 		}
 	}
-	if !p.exists {
-		if err := s.checkSubnets(ctx, p); err != nil {
+	if !p.Exists {
+		if err := s.resolver.CheckSubnets(ctx, p); err != nil {
 			return err
 		}
 	}
-	if err := s.openStore(ctx, p.folder); err != nil {
+	if err := s.launcher.OpenStore(ctx, p.Folder); err != nil {
 		return err
 	}
-	return s.execute(ctx, order{kind: subnetsKind, at: p.jobLocation, workers: 1, resume: r.resume, ports: on}, jobSteps{
-		write: func() error { return p.job.Write(p.folder) },
-		start: func(b *backend) (err error) {
-			in := payload.SubnetsInput{Folder: p.folder, ID: p.id, Model: p.job.ModelName(), Seed: p.job.Seed, Attributes: s.attributes(ctx, b)}
-			if in.Tuning, err = s.prepareStore(ctx, b, p.jobLocation); err != nil {
+	return s.launcher.Execute(ctx, launch.Order{Kind: catalog.Subnets, At: p.Location, Workers: 1, Resume: r.Resume, Ports: on}, launch.Steps{
+		Write: func() error { return p.Job.Write(p.Folder) },
+		Start: func(b *launch.Backend) (err error) {
+			in := payload.SubnetsInput{Folder: p.Folder, ID: p.ID, Model: p.Job.ModelName(), Seed: p.Job.Seed, Attributes: s.launcher.Attributes(ctx, b)}
+			if in.Tuning, err = s.launcher.PrepareStore(ctx, b, p.Location); err != nil {
 				return err
 			}
-			_, err = workflows.StartSubnets(ctx, b.client, in)
+			_, err = workflows.StartSubnets(ctx, b.Client, in)
 			return err
 		},
-		print: func(b *backend, took time.Duration) error { return s.printSubnets(p, b, took) },
+		Print: func(b *launch.Backend, took time.Duration) error { return s.printer.PrintSubnets(p, b, took) },
 	})
 }

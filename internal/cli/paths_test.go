@@ -1,10 +1,7 @@
 package cli
 
 import (
-	"errors"
-	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/resolve"
 )
 
 // TestHomeInPaths gives paths that begin with ~ as values of flags, where no shell expands them,
@@ -31,9 +29,9 @@ func TestHomeInPaths(t *testing.T) {
 	if o := object(t, env, "model", "tokens", "builtin", "--text=~/a.txt"); len(o["ids"].([]any)) == 0 {
 		t.Errorf("%v", o)
 	}
-	s := &session{Options: Options{Getenv: func(k string) string { return env[k] }}}
+	s := newSession(Options{Getenv: func(k string) string { return env[k] }})
 	flags := s.root().Commands()[slices.IndexFunc(s.root().Commands(), func(c *cobra.Command) bool { return c.Name() == "run" })].Flags()
-	s.data = filepath.Join(home, "data")
+	s.catalog.Data = filepath.Join(home, "data")
 	if err := flags.Parse([]string{"--held-out-text=~/a.txt,~/a.txt"}); err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +39,7 @@ func TestHomeInPaths(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	job, err := s.buildJob(t.Context(), runRequest{request: r})
+	job, err := s.resolver.BuildJob(t.Context(), resolve.RunRequest{Request: r})
 	if err != nil || job.Text != text || job.HeldOutText != text+","+text || job.Bank != filepath.Join(home, "banks") {
 		t.Errorf("%+v, %v", job, err)
 	}
@@ -60,7 +58,7 @@ func TestPathFlags(t *testing.T) {
 	visit = func(c *cobra.Command) {
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			about := strings.Contains(f.Usage, "file") || strings.Contains(f.Usage, "folder")
-			if f.Value.Type() == "string" && about && !slices.Contains(pathFlags, f.Name) && !slices.Contains(others, f.Name) {
+			if f.Value.Type() == "string" && about && !slices.Contains(resolve.PathKeys, f.Name) && !slices.Contains(others, f.Name) {
 				t.Errorf("%s --%s: %s: is it a path?", c.CommandPath(), f.Name, f.Usage)
 			}
 		})
@@ -68,7 +66,7 @@ func TestPathFlags(t *testing.T) {
 			visit(sub)
 		}
 	}
-	s := &session{Options: Options{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }}}
+	s := newSession(Options{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }})
 	visit(s.root())
 }
 
@@ -88,32 +86,5 @@ func TestNoDataFolder(t *testing.T) {
 	}
 	if left, err := os.ReadDir("."); err != nil || len(left) > 0 {
 		t.Errorf("%v is in the current folder, %v", left, err)
-	}
-}
-
-// TestDataFolderReadOnly checks that the way out is named where a data folder cannot be written to,
-// and only there.
-func TestDataFolderReadOnly(t *testing.T) {
-	s := &session{data: "/home/ann/.local/share/paretopress"}
-	denied := func(op, path string) error {
-		return fmt.Errorf("runs: %w", &fs.PathError{Op: op, Path: path, Err: fs.ErrPermission})
-	}
-	for _, c := range []struct {
-		err  error
-		hint bool
-	}{
-		{denied("mkdir", "/home/ann/.local"), true},
-		{denied("mkdir", s.data+"/runs"), true},
-		{denied("open", s.data+"/lock"), true},
-		{denied("mkdir", "/models/out"), false},
-		{denied("open", "/home/ann"), false},
-		{errors.New("mkdir"), false},
-	} {
-		if got := s.explainData(c.err); strings.Contains(got.Error(), "--data or PARETOPRESS_DATA") != c.hint || !errors.Is(got, c.err) {
-			t.Errorf("%v: %v", c.err, got)
-		}
-	}
-	if s.explainData(nil) != nil {
-		t.Error("no error is one")
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/paretopress/paretopress/evalworker/score"
-	"github.com/paretopress/paretopress/internal/jobs"
 )
 
 // writeText writes the first n bytes of a text.
@@ -108,18 +107,5 @@ func TestQuestionsOfTheNextNight(t *testing.T) {
 	}
 	if len(runs) != 2 {
 		t.Errorf("three nights with two tasks did %v", runs)
-	}
-}
-
-// TestPinnedModel checks that a model of the hub is the one that a run began with, though its
-// branch has moved on, unless another commit is asked for.
-func TestPinnedModel(t *testing.T) {
-	t.Parallel()
-	was := jobs.Run{Model: "hf:o/n@" + strings.Repeat("0a", 20)}
-	for model, same := range map[string]bool{"hf:o/n": true, "o/n": true, "hf:o/n@main": true, was.Model: true, "hf:o/m": false, "hf:o/n@" + strings.Repeat("0b", 20): false, "builtin": false} {
-		others, err := differences(was, jobs.Run{Model: model}, []string{"model"}, where{})
-		if err != nil || same != (len(others) == 0) {
-			t.Errorf("%s: %v, %v", model, others, err)
-		}
 	}
 }

@@ -18,6 +18,9 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/launch"
+	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/objective"
 )
 
@@ -62,7 +65,7 @@ there was nothing new. --stale ends with 0 if it lists a collection, and with 4 
 			return modelArgument(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := s.needData(); err != nil {
+			if err := s.catalog.NeedData(); err != nil {
 				return err
 			}
 			if !pf.stale {
@@ -105,7 +108,7 @@ there was nothing new. --stale ends with 0 if it lists a collection, and with 4 
 	for _, name := range ofRun {
 		f.AddFlag(all.Lookup(name))
 	}
-	s.cache.flag(f)
+	memoryFlags(f, &s.resolver.Cache)
 	s.llamaFlag(f)
 	s.storeFlag(f)
 	briefHelp(cmd, "sizes", "out", "check", "upload", "private", "public", "stale", "pattern", "split", "context", "base-model", "text", "time", "data", "json")
@@ -117,8 +120,8 @@ type publication struct {
 	*session
 	publishFlags
 	gave     func(flag string) bool
-	settings []setting         // of the runs
-	recipe   request[jobs.Run] // the same, read
+	settings []resolve.Setting         // of the runs
+	recipe   resolve.Request[jobs.Run] // the same, read
 
 	c       *collection.Collection
 	wanted  []string // sizes
@@ -152,7 +155,7 @@ func (p *publication) publish(ctx context.Context) (err error) {
 	if err != nil {
 		return fault.BadSetting("out", "%w", err)
 	}
-	if liesIn(p.data, folder) {
+	if liesIn(p.catalog.Data, folder) {
 		return fault.BadSetting("out", "%s holds the data folder, and is only for what is published: take another folder", p.out)
 	}
 	unlock, err := p.collections().Lock(folder)
@@ -169,10 +172,10 @@ func (p *publication) publish(ctx context.Context) (err error) {
 	to, err := p.destination(ctx)
 	defer func() {
 		if err != nil && to != nil && to.Created && ctx.Err() == nil {
-			p.say("note    %s was created for this upload and is still empty: repeat the command, or delete it in its settings", to.URL)
+			p.Say("note    %s was created for this upload and is still empty: repeat the command, or delete it in its settings", to.URL)
 		}
 	}()
-	if err == nil || mayPass(err) { // so that --stale knows of this call if it does not end
+	if err == nil || launch.MayPass(err) { // so that --stale knows of this call if it does not end
 		_, failed := p.remember(false)
 		err = cmp.Or(err, failed)
 	}
@@ -220,7 +223,7 @@ func liesIn(path, folder string) bool {
 
 // collections returns the registry of the data folder.
 func (s *session) collections() collection.Registry {
-	return collection.Registry(filepath.Join(s.data, "collections"))
+	return collection.Registry(filepath.Join(s.catalog.Data, "collections"))
 }
 
 // remember notes the collection and this command for --stale. A call that has changed nothing and
@@ -251,7 +254,7 @@ func (p *publication) commandLine() string {
 // sayAgain tells a user who has interrupted the command how to go on, and returns err.
 func (p *publication) sayAgain(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
-		p.say("to finish the collection, repeat the publish command: it goes on from here")
+		p.Say("to finish the collection, repeat the publish command: it goes on from here")
 	}
 	return err
 }
@@ -274,7 +277,7 @@ func (p *publication) destination(ctx context.Context) (*hub.Destination, error)
 	} else if p.public {
 		visibility = hub.Public
 	}
-	to, err := p.hub().OpenDestinationAs(ctx, repo, visibility)
+	to, err := p.resolver.Hub().OpenDestinationAs(ctx, repo, visibility)
 	if errors.Is(err, hub.ErrVisibility) && !p.private && !p.public {
 		return nil, fmt.Errorf("--upload: %w; this collection was private so far, and --public gives it to everybody", err)
 	}
@@ -287,9 +290,9 @@ func (p *publication) destination(ctx context.Context) (*hub.Destination, error)
 	}
 	p.c.Repo, p.c.Private = repo.Repo(), to.Private
 	if to.Private {
-		p.say("hub     %s is private", to.URL)
+		p.Say("hub     %s is private", to.URL)
 	} else {
-		p.say("hub     %s is public: everybody can download what is uploaded", to.URL)
+		p.Say("hub     %s is public: everybody can download what is uploaded", to.URL)
 	}
 	return to, nil
 }
@@ -297,43 +300,43 @@ func (p *publication) destination(ctx context.Context) (*hub.Destination, error)
 // send uploads the finished collection.
 func (p *publication) send(ctx context.Context, to *hub.Destination) (*hub.Uploaded, error) {
 	const label = "upload"
-	bar := p.newProgress()
+	bar := p.NewProgress()
 	summary := fmt.Sprintf("%s in %s", p.c.Base.Name, strings.Join(p.c.Sizes(), ", "))
 	res, err := to.Upload(ctx, p.c.Uploads(), summary, func(now hub.Progress) {
-		bar.report(label, "bytes", now.Done, now.Total, cmp.Or(now.Note, now.File))
+		bar.Report(label, "bytes", now.Done, now.Total, cmp.Or(now.Note, now.File))
 	})
 	if err == nil {
-		bar.finish(label, "")
+		bar.Finish(label, "")
 	}
-	bar.close()
+	bar.Close()
 	if err != nil {
 		return nil, fmt.Errorf("--upload: %w", err)
 	}
 	names := p.c.Names()
 	left := slices.DeleteFunc(slices.Clone(to.Files), func(name string) bool { return !strings.HasSuffix(name, ".gguf") || slices.Contains(names, name) })
 	if len(left) > 0 {
-		p.say("note    the repository also has %s, which the README does not list; publish removes nothing there", strings.Join(left, ", "))
+		p.Say("note    the repository also has %s, which the README does not list; publish removes nothing there", strings.Join(left, ", "))
 	}
 	return &res, nil
 }
 
 func (p *publication) print(r publishReport) error {
-	if p.json {
-		return p.printJSON(r)
+	if p.JSON {
+		return p.PrintJSON(r)
 	}
 	var rows [][]string
 	for _, f := range r.Files {
-		rows = append(rows, []string{f.Parts[0].Name, megabytes(f.Bytes), f.KLText(), fmt.Sprintf("%.1f %%", 100*f.SameTop), objective.Closeness(f.KL.Value)})
+		rows = append(rows, []string{f.Parts[0].Name, ui.Megabytes(f.Bytes), f.KLText(), fmt.Sprintf("%.1f %%", 100*f.SameTop), objective.Closeness(f.KL.Value)})
 	}
-	table(p.Stdout, []string{"FILE", ">SIZE", ">KL", ">SAME TOP", ""}, rows)
-	p.printf("\nreadme  %s\n", filepath.Join(p.out, collection.ReadmeFile))
+	ui.Table(p.Stdout, []string{"FILE", ">SIZE", ">KL", ">SAME TOP", ""}, rows)
+	p.Printf("\nreadme  %s\n", filepath.Join(p.out, collection.ReadmeFile))
 	switch u := r.Upload; {
 	case u == nil:
-		p.printf("hub     nothing was uploaded; --upload %s does that\n", cmp.Or(r.Repo, "OWNER/"+r.Base.Name+"-GGUF"))
+		p.Printf("hub     nothing was uploaded; --upload %s does that\n", cmp.Or(r.Repo, "OWNER/"+r.Base.Name+"-GGUF"))
 	case u.Commit == "":
-		p.printf("hub     %s (%s) has all of it already\n", u.URL, u.Visibility)
+		p.Printf("hub     %s (%s) has all of it already\n", u.URL, u.Visibility)
 	default:
-		p.printf("hub     %s (%s), commit %.12s, %s sent\n", u.URL, u.Visibility, u.Commit, megabytes(u.Bytes))
+		p.Printf("hub     %s (%s), commit %.12s, %s sent\n", u.URL, u.Visibility, u.Commit, ui.Megabytes(u.Bytes))
 	}
 	return nil
 }

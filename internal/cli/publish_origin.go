@@ -56,7 +56,7 @@ func (p *publication) checkLicense() error {
 func (p *publication) checkCardEarly(ctx context.Context) error {
 	var o export.Origin
 	if !hub.IsRef(p.c.Base.Ref) {
-		ck, err := p.openAny(ctx, p.value("model"))
+		ck, err := p.resolver.OpenAny(ctx, p.value("model"))
 		if err != nil {
 			return err
 		}
@@ -71,7 +71,7 @@ func (p *publication) checkCard(ctx context.Context, o export.Origin) error {
 	if p.upload == "" || slices.Equal(head, p.accepted) {
 		return nil
 	}
-	err := p.hub().CheckCard(ctx, head)
+	err := p.resolver.Hub().CheckCard(ctx, head)
 	if errors.Is(err, hub.ErrPermanent) {
 		return fault.BadSetting("upload", "the commit would be refused: %w; --license, --license-name, --license-link and --base-model replace what the model says", err)
 	}
@@ -111,7 +111,7 @@ func (p *publication) sayOrigin() {
 	if _, ok := export.HubLicenses(o.License); !ok && !o.LicenseOnHub {
 		license = fmt.Sprintf("%.80q, which the hub has no name for: the README says \"other\", unless --license names one", o.License)
 	}
-	p.say("base    %s; licence %s", cmp.Or(o.BaseModel, "not known, --base-model names it"), license)
+	p.Say("base    %s; licence %s", cmp.Or(o.BaseModel, "not known, --base-model names it"), license)
 }
 
 // updateOrigin brings the licence files up to date, and the keys of the files that were made when
@@ -130,13 +130,13 @@ func (p *publication) updateOrigin(ctx context.Context) error {
 		if f.Keys == nil || p.uploadedBefore && !p.relabel {
 			continue
 		}
-		err := p.step(f.Size, func(report payload.Reporter) error { return p.c.Relabel(f, copying(ctx, report, "relabel")) })
+		err := p.Step(f.Size, func(report payload.Reporter) error { return p.c.Relabel(f, copying(ctx, report, "relabel")) })
 		if err != nil {
 			return fmt.Errorf("%s: %w", f.Size, err)
 		}
 	}
 	if sizes := p.c.Mislabelled(); len(sizes) > 0 {
-		p.say("note    the keys inside %s name an earlier licence or base model, and the README says so; --relabel rewrites them, and --upload then sends these files again",
+		p.Say("note    the keys inside %s name an earlier licence or base model, and the README says so; --relabel rewrites them, and --upload then sends these files again",
 			strings.Join(sizes, ", "))
 	}
 	return nil

@@ -17,6 +17,8 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -30,9 +32,9 @@ var (
 // leastSplit is the smallest --split that package export takes.
 const leastSplit = 10_000
 
-// checkFlags checks what needs neither the folder nor the model.
+// CheckOptions checks what needs neither the folder nor the model.
 func (p *publication) checkFlags() (err error) {
-	if p.recipe, err = newRequest[jobs.Run](jobFile{}, p.settings, nil); err != nil {
+	if p.recipe, err = resolve.NewRequest[jobs.Run](resolve.File{}, p.settings, nil); err != nil {
 		return err
 	}
 	switch {
@@ -81,22 +83,22 @@ func (p *publication) checkFlags() (err error) {
 			return fault.BadSetting("mmproj", "%w", err)
 		}
 	}
-	job, err := p.recipe.checked(p.home())
+	job, err := p.recipe.Checked(p.catalog.Home())
 	if err != nil {
 		return err
 	}
 	job.Deployable = jobs.DeployableGGUF
-	job.SetNew(p.fastByDefault())
+	job.SetNew(p.resolver.FastByDefault())
 	if err := job.Validate(); err != nil {
 		return fault.AsUsage(err)
 	}
-	return absoluteJob(&job, true)
+	return resolve.AbsoluteJob(&job, true)
 }
 
 // value returns the value of a flag as a command line has it, "" unless it was given.
 func (p *publication) value(name string) string {
-	if at := slices.IndexFunc(p.settings, func(s setting) bool { return s.key == name }); at >= 0 {
-		return p.settings[at].value
+	if at := slices.IndexFunc(p.settings, func(s resolve.Setting) bool { return s.Key == name }); at >= 0 {
+		return p.settings[at].Value
 	}
 	return ""
 }
@@ -122,7 +124,7 @@ func (p *publication) openFolder(folder string) (err error) {
 		ref = withoutFolders(ref)
 	}
 	for _, name := range recipeFlags {
-		if v := p.value(name); v != "" && slices.Contains(pathFlags, name) {
+		if v := p.value(name); v != "" && slices.Contains(resolve.PathKeys, name) {
 			settings[name] = withoutFolders(jobs.Texts(v)...)
 		} else if v != "" {
 			settings[name] = v
@@ -180,12 +182,12 @@ func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err e
 		if err != nil {
 			return nil, fault.AsUsage(err)
 		}
-		m, err := p.download(ctx, ref, false)
+		m, err := p.resolver.Download(ctx, ref, false)
 		if err != nil {
 			return nil, err
 		}
 		if p.offline = m.Offline; m.Offline != nil {
-			p.say("taking %s from the cache: %s", m.Ref, oneLine(m.Offline))
+			p.Say("taking %s from the cache: %s", m.Ref, ui.OneLine(m.Offline))
 		}
 		p.model, base.Commit, name = m.Ref.String(), m.Ref.Revision, jobs.Run{Model: m.Ref.String()}.ModelName()
 		if ref.File != "" {
@@ -195,7 +197,7 @@ func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err e
 			return nil, err
 		}
 	}
-	if ck, err = p.openAny(ctx, p.model); err != nil {
+	if ck, err = p.resolver.OpenAny(ctx, p.model); err != nil {
 		return nil, err
 	}
 	if p.beside == nil {
@@ -208,7 +210,7 @@ func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err e
 		base.Template = templateDigest(ck)
 	}
 	if was := c.Base; len(c.Files) > 0 && was != base {
-		p.say("changed %s is not what the collection was made from: all sizes are made again", base.Ref)
+		p.Say("changed %s is not what the collection was made from: all sizes are made again", base.Ref)
 	}
 	for name, data := range p.licenseTexts {
 		if collection.Replaces(p.beside, name, data) {
@@ -220,12 +222,12 @@ func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err e
 			return nil, fault.BadSetting("mmproj", "%w", err)
 		}
 	} else if ck.Pictures() && !slices.ContainsFunc(c.Extras, func(e collection.Extra) bool { return e.Projector }) {
-		p.say("note    the files are for text only: --mmproj adds the model's part for pictures, which convert_hf_to_gguf.py --mmproj writes")
+		p.Say("note    the files are for text only: --mmproj adds the model's part for pictures, which convert_hf_to_gguf.py --mmproj writes")
 	}
 	c.Base = base
 	c.SetOrigin(p.origin(ck))
 	if word := c.SkippedFor(); word != "" {
-		p.say("warning llama-server -hf skips files with %q in their names: --pattern gives them others", word)
+		p.Say("warning llama-server -hf skips files with %q in their names: --pattern gives them others", word)
 	}
 	if err := p.checkCard(ctx, c.Origin); err != nil {
 		return nil, err
@@ -240,12 +242,12 @@ func (p *publication) follow(ctx context.Context, now hub.Ref) error {
 	if len(p.c.Files) == 0 || was == "" || was == now.Revision {
 		return nil
 	}
-	same, err := p.hub().SameModel(ctx, now, was)
+	same, err := p.resolver.Hub().SameModel(ctx, now, was)
 	if errors.Is(err, hub.ErrPermanent) {
 		return nil
 	}
 	if same {
-		p.say("same    %s has a new commit with the same model: no size is made again for it", p.c.Base.Ref)
+		p.Say("same    %s has a new commit with the same model: no size is made again for it", p.c.Base.Ref)
 		p.c.SetCommit(now.Revision)
 	}
 	return err
@@ -292,7 +294,7 @@ func (p *publication) targets(ck *model.Checkpoint, sizes []string) (map[string]
 			return nil, fmt.Errorf("--sizes: %s: %w", size, err)
 		}
 		if bytes >= ck.FileBytes() {
-			return nil, fault.BadSetting("sizes", "%s is not smaller than the model, which takes %s: leave it out", size, megabytes(ck.FileBytes()))
+			return nil, fault.BadSetting("sizes", "%s is not smaller than the model, which takes %s: leave it out", size, ui.Megabytes(ck.FileBytes()))
 		}
 		if p.upload != "" && min(bytes, cmp.Or(p.c.Split, bytes)) > hub.MaxFileBytes {
 			return nil, fault.BadSetting("split", "%s would be a file of more than 500GB, which the hub refuses: give --split %s", size, defaultSplit)

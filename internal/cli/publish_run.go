@@ -15,10 +15,14 @@ import (
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/score"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/collection"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/launch"
+	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -79,7 +83,7 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 	folder, err := p.runSizes(ctx, asked)
 	if small := (*fault.SettingError)(nil); errors.Is(err, search.ErrUnreachable) && errors.As(err, &small) {
 		least := slices.MinFunc(batch, func(a, b string) int { return cmp.Compare(targets[a], targets[b]) })
-		return fault.BadSetting("sizes", "%s is too small for the types that a matrix may have: leave it out, or give smaller --types (%s)", least, oneLine(small.Err))
+		return fault.BadSetting("sizes", "%s is too small for the types that a matrix may have: leave it out, or give smaller --types (%s)", least, ui.OneLine(small.Err))
 	}
 	if err != nil {
 		return err
@@ -93,7 +97,7 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 		return err
 	}
 	c.Batch, c.Texts = batch, durable.Digest([]byte(result.Text), []byte(result.HeldOutText), []byte(job.ImatrixDigest))[:16]
-	w := p.workbench() // one for all sizes, which share the model and its predictions
+	w := p.launcher.Workbench() // one for all sizes, which share the model and its predictions
 	defer func() { _ = w.Close() }()
 	if !c.HasImportance() {
 		if err := p.addImportance(ctx, w, folder, job); err != nil {
@@ -112,7 +116,7 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 	// The collection has the files now. The run can write its copies again from the bank.
 	for _, f := range result.Files {
 		if err := os.Remove(filepath.Join(folder, f.Path)); err != nil {
-			p.say("warning %s", oneLine(err))
+			p.Say("warning %s", ui.OneLine(err))
 		}
 	}
 	return nil
@@ -122,31 +126,22 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 // a run takes it.
 func (p *publication) runSizes(ctx context.Context, asked map[string]string) (folder string, err error) {
 	quick := p.search() == ""
-	r := runRequest{request: p.recipe, size: strings.Join(slices.Compact(slices.Sorted(maps.Values(asked))), ","), sizeKey: "sizes", files: true}
-	if r.job.Model, r.resume = p.model, true; quick {
-		r.quick = &quick
-	} else if r.job.Budget == 0 && r.job.Time > 0 { // or a run that stopped at its first files would keep its small one
-		r.job.Budget, r.typed = jobs.NoBudget, append(slices.Clip(r.typed), "budget")
-		r.give("budget")
+	r := resolve.RunRequest{Request: p.recipe, Size: strings.Join(slices.Compact(slices.Sorted(maps.Values(asked))), ","), SizeKey: "sizes", Files: true}
+	if r.Job.Model, r.Resume = p.model, true; quick {
+		r.Quick = &quick
+	} else if r.Job.Budget == 0 && r.Job.Time > 0 { // or a run that stopped at its first files would keep its small one
+		r.Job.Budget, r.Typed = jobs.NoBudget, append(slices.Clip(r.Typed), "budget")
+		r.Give("budget")
 	}
-	err = p.run(ctx, r, order{again: "the same command goes on from there"}, func(run plan, _ *backend, _ time.Duration) error {
-		result, err := p.withFiles(ctx, run.folder)
-		p.sayNotes(run, result)
-		folder = run.folder
+	run, _, err := p.launcher.PlanOrHandOver(ctx, r, false)
+	if err != nil {
+		return "", err
+	}
+	return run.Folder, p.launcher.CarryOut(ctx, run, launch.Order{Again: "the same command goes on from there", KeepModels: true}, func(run resolve.RunPlan, _ *launch.Backend, _ time.Duration) error {
+		result, err := p.launcher.WithFiles(ctx, run.Folder)
+		p.printer.SayNotes(run, result)
 		return err
 	})
-	return folder, err
-}
-
-// step does a piece of work with a progress bar.
-func (s *session) step(label string, do func(report payload.Reporter) error) error {
-	bar := s.newProgress()
-	defer bar.close()
-	err := do(func(now payload.Progress) { bar.report(label, now.Unit, now.Done, now.Total, now.Note) })
-	if err == nil {
-		bar.finish(label, "")
-	}
-	return err
 }
 
 // addSize measures a file of a run on held-out text and adds it to the collection. The run has
@@ -157,9 +152,9 @@ func (p *publication) addSize(ctx context.Context, w *evalworker.Workbench, fold
 	if err != nil {
 		return err
 	}
-	return p.step(size, func(report payload.Reporter) error {
+	return p.Step(size, func(report payload.Reporter) error {
 		var res score.Result
-		err := p.withLevels(ctx, folder, file.ID, func() (err error) {
+		err := p.launcher.WithLevels(ctx, folder, file.ID, func() (err error) {
 			res, err = w.ScoreModel(ctx, in, report.Noted("measure"))
 			return err
 		})
@@ -169,7 +164,7 @@ func (p *publication) addSize(ctx context.Context, w *evalworker.Workbench, fold
 		if res.KL == nil || res.PerToken == nil {
 			return errors.New("the evaluator has not compared it with the original")
 		}
-		f := collection.File{Size: size, Bits: res.Bits, KL: *res.KL, SameTop: res.PerToken.SameTop, Tokens: res.Tokens, Window: in.SeqLen, Search: p.search(), Folded: folded(folder)}
+		f := collection.File{Size: size, Bits: res.Bits, KL: *res.KL, SameTop: res.PerToken.SameTop, Tokens: res.Tokens, Window: in.SeqLen, Search: p.search(), Folded: catalog.Folded(folder)}
 		return p.c.Add(f, filepath.Join(folder, file.Path), copying(ctx, report, "write"))
 	})
 }
@@ -195,7 +190,7 @@ func (p *publication) checkAnswers(ctx context.Context) (failed error) {
 	if len(paths) == 0 {
 		return nil
 	}
-	r, err := p.checkFiles(ctx, paths, checkFlags{teacher: p.model, context: longContext})
+	r, err := p.resolver.CheckFiles(ctx, paths, resolve.CheckOptions{Teacher: p.model, Context: resolve.LongContext})
 	if err != nil {
 		return fmt.Errorf("--check: %w", err)
 	}
@@ -219,7 +214,7 @@ func (p *publication) addImportance(ctx context.Context, w *evalworker.Workbench
 		}
 		defer discard()
 		path = filepath.Join(stage, "imatrix.gguf")
-		err = p.step("imatrix", func(report payload.Reporter) error {
+		err = p.Step("imatrix", func(report payload.Reporter) error {
 			_, err := w.Importance(ctx, score.ImportanceInput{Folder: folder, Out: path}, report)
 			return err
 		})

@@ -20,7 +20,7 @@ func (s *session) listStale(ctx context.Context, folders []string) error {
 	if err != nil {
 		return err
 	}
-	all, due, client := []collection.Status{}, 0, s.hub()
+	all, due, client := []collection.Status{}, 0, s.resolver.Hub()
 	var failed []error
 	for _, e := range entries {
 		status, err := collection.Check(ctx, client, e)
@@ -41,7 +41,7 @@ func (s *session) listStale(ctx context.Context, folders []string) error {
 	case failed != nil || due > 0:
 		return errors.Join(failed...)
 	case len(all) == 0:
-		return fmt.Errorf("%w: %s knows no collection; name the folders of others after --stale", errNothingNew, s.data)
+		return fmt.Errorf("%w: %s knows no collection; name the folders of others after --stale", errNothingNew, s.catalog.Data)
 	}
 	return fmt.Errorf("%w: no collection is behind its model (%d checked)", errNothingNew, len(all))
 }
@@ -70,19 +70,19 @@ func (s *session) collectionsIn(folders []string) (entries []collection.Entry, e
 // printStale prints the collections that are due, each with the command that updates it; as JSON,
 // all.
 func (s *session) printStale(all []collection.Status) error {
-	if s.json {
-		return s.printJSON(all)
+	if s.JSON {
+		return s.PrintJSON(all)
 	}
 	for _, c := range all {
 		switch c.State {
 		case collection.Stale:
-			s.printf("%s  %s has moved from %.12s to %.12s\n", c.Folder, c.Base, c.Commit, c.Latest)
+			s.Printf("%s  %s has moved from %.12s to %.12s\n", c.Folder, c.Base, c.Commit, c.Latest)
 		case collection.Unfinished:
-			s.printf("%s  is unfinished\n", c.Folder)
+			s.Printf("%s  is unfinished\n", c.Folder)
 		default:
 			continue
 		}
-		s.printf("  %s\n", cmp.Or(c.Command, "the publish command that made it updates it"))
+		s.Printf("  %s\n", cmp.Or(c.Command, "the publish command that made it updates it"))
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"slices"
 
@@ -11,6 +10,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/report"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -25,20 +25,20 @@ func (s *session) addBaselines(ctx context.Context, folder string) error {
 	if err != nil || n == 0 {
 		return err
 	}
-	s.say("measuring %d baselines that the run had no time for (--quick leaves them out)", n)
-	w := s.workbench()
+	s.Say("measuring %d baselines that the run had no time for (--quick leaves them out)", n)
+	w := s.launcher.Workbench()
 	defer func() { _ = w.Close() }()
-	p := s.newProgress()
-	err = w.Compare(ctx, folder, func(now payload.Progress) { p.report("baselines", now.Unit, now.Done, now.Total, now.Note) })
+	p := s.NewProgress()
+	err = w.Compare(ctx, folder, func(now payload.Progress) { p.Report("baselines", now.Unit, now.Done, now.Total, now.Note) })
 	if err == nil {
-		p.finish("baselines", "")
+		p.Finish("baselines", "")
 	}
-	p.close()
+	p.Close()
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if err != nil {
-		s.say("warning the report is without some baselines: %s", oneLine(err))
+		s.Say("warning the report is without some baselines: %s", ui.OneLine(err))
 	}
 	return nil
 }
@@ -76,7 +76,7 @@ run measures its own, and drawn with their names.`,
 	f.StringVar(&to.csv, "csv", "", "CSV file to write: all evaluations")
 	f.BoolVar(&quick, "quick", false, "measure no further baselines")
 	s.llamaFlag(f)
-	s.cache.flag(f)
+	memoryFlags(f, &s.resolver.Cache)
 	return cmd
 }
 
@@ -91,7 +91,7 @@ func (s *session) report(ctx context.Context, names []string, to reportFiles, qu
 	var runs []report.Run
 	var others []report.Model
 	for _, name := range names {
-		folder, err := s.findRun(name)
+		folder, err := s.catalog.FindRun(name)
 		if err != nil {
 			return err
 		}
@@ -136,8 +136,8 @@ func (s *session) report(ctx context.Context, names []string, to reportFiles, qu
 		}
 		files = append(files, f.name)
 	}
-	if s.json {
-		return s.printJSON(struct {
+	if s.JSON {
+		return s.PrintJSON(struct {
 			Files  []string       `json:"files"`
 			Others []report.Model `json:"others,omitempty"`
 		}{files, others})
@@ -146,7 +146,7 @@ func (s *session) report(ctx context.Context, names []string, to reportFiles, qu
 		s.printOthers(runs[0], others)
 	}
 	for _, name := range files {
-		fmt.Fprintln(s.Stdout, name)
+		s.Printf("%s\n", name)
 	}
 	return nil
 }

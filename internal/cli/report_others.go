@@ -10,6 +10,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/internal/hub"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/report"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -36,31 +37,31 @@ func otherNames(refs []string) []string {
 // addOthers measures files of a run's model as the run measures its own, and adds them to its page.
 // The run's files are measured too if it has stopped before that.
 func (s *session) addOthers(ctx context.Context, folder string, run *report.Run, refs []string) (others []report.Model, err error) {
-	if err := s.findModel(ctx, folder, ""); err != nil {
+	if err := s.resolver.FindModel(ctx, folder, ""); err != nil {
 		return nil, err
 	}
 	files := make([]string, len(refs))
 	for i, ref := range refs { // all of them before the first is measured
-		if _, files[i], err = s.fetchModel(ctx, ref); err != nil {
+		if _, files[i], err = s.resolver.FetchModel(ctx, ref); err != nil {
 			return nil, err
 		}
-		if _, err := s.openAny(ctx, ref); err != nil {
+		if _, err := s.resolver.OpenAny(ctx, ref); err != nil {
 			return nil, err
 		}
 	}
-	h := host.New(s.options())
+	h := host.New(s.resolver.Options())
 	defer func() { _ = h.Close() }() // opened for reading only
-	p := s.newProgress()
-	defer p.close()
+	p := s.NewProgress()
+	defer p.Close()
 	measured := 0
 	measure := func(path, name string) (m report.Model, err error) {
 		measured++
 		label := fmt.Sprint("file ", measured)
-		res, err := score.Beside(ctx, h, folder, path, func(now payload.Progress) { p.report(label, now.Unit, now.Done, now.Total, name) })
+		res, err := score.Beside(ctx, h, folder, path, func(now payload.Progress) { p.Report(label, now.Unit, now.Done, now.Total, name) })
 		if err != nil {
-			return m, fmt.Errorf("%s: %s", name, strings.Replace(oneLine(err), "--teacher: ", "it is not a version of the run's model: ", 1))
+			return m, fmt.Errorf("%s: %s", name, strings.Replace(ui.OneLine(err), "--teacher: ", "it is not a version of the run's model: ", 1))
 		}
-		p.finish(label, name)
+		p.Finish(label, name)
 		m = report.Model{Bytes: res.FileBytes, Bits: 16 * float64(res.FileBytes) / float64(run.DenseBytes), PerToken: res.PerToken}
 		m.KL, m.NLL = *res.KL, res.NLL
 		return m, nil
@@ -68,7 +69,7 @@ func (s *session) addOthers(ctx context.Context, folder string, run *report.Run,
 	for i, name := range otherNames(refs) { // first, since one may be of another model
 		m, err := measure(files[i], name)
 		if err != nil {
-			return nil, orInterrupted(ctx, err)
+			return nil, ui.OrInterrupted(ctx, err)
 		}
 		m.Name = name
 		others = append(others, m)
@@ -79,7 +80,7 @@ func (s *session) addOthers(ctx context.Context, folder string, run *report.Run,
 		}
 		m, err := measure(filepath.Join(folder, f.Path), f.Path)
 		if err != nil {
-			return nil, orInterrupted(ctx, err)
+			return nil, ui.OrInterrupted(ctx, err)
 		}
 		m.ID, m.Answer, m.Closeness = f.ID, true, objective.Closeness(m.KL.Value)
 		run.Models = append(slices.DeleteFunc(run.Models, func(m report.Model) bool { return m.Searched }), m) // scores of another text
@@ -90,19 +91,11 @@ func (s *session) addOthers(ctx context.Context, folder string, run *report.Run,
 	return others, nil
 }
 
-// orInterrupted returns the error of a context that is done, and otherwise err.
-func orInterrupted(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	return err
-}
-
 // printOthers prints other files beside the files of a run.
 func (s *session) printOthers(run report.Run, others []report.Model) {
 	var rows [][]string
 	add := func(name string, m report.Model) {
-		rows = append(rows, []string{name, megabytes(m.Bytes), withError(m.KL.Value, m.KL.Error), m.Closeness})
+		rows = append(rows, []string{name, ui.Megabytes(m.Bytes), ui.WithError(m.KL.Value, m.KL.Error), m.Closeness})
 	}
 	for _, f := range run.Files {
 		if at := slices.IndexFunc(run.Models, func(m report.Model) bool { return m.ID == f.ID && m.Kinds == nil }); at >= 0 {
@@ -112,12 +105,12 @@ func (s *session) printOthers(run report.Run, others []report.Model) {
 	for _, m := range others {
 		add(m.Name, m)
 	}
-	table(s.Stdout, []string{"FILE", ">SIZE", ">KL", ""}, rows)
-	s.printf("KL in nats per token, of the weights alone, on the run's held-out text\n\n")
+	ui.Table(s.Stdout, []string{"FILE", ">SIZE", ">KL", ""}, rows)
+	s.Printf("KL in nats per token, of the weights alone, on the run's held-out text\n\n")
 	for _, m := range others {
 		if m.Worth != "" {
-			s.printf("%s is %s. %s\n", m.Name, m.Closeness, m.Worth)
+			s.Printf("%s is %s. %s\n", m.Name, m.Closeness, m.Worth)
 		}
 	}
-	s.printf("\n")
+	s.Printf("\n")
 }

@@ -10,10 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/paretopress/paretopress/evalworker/score"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/modeltest"
+	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/space"
 )
@@ -114,7 +116,7 @@ func TestFailedRunNamesItsFile(t *testing.T) {
 	if _, err := os.Stat(file); err != nil || r.code != 1 || !strings.Contains(r.err, "no space left") || !strings.Contains(r.err, "the best file of 2MB so far is "+file) {
 		t.Errorf("%v, %d %s", err, r.code, r.err)
 	}
-	if r := call(t, env, "jobs"); !strings.Contains(r.out, stateFailed) {
+	if r := call(t, env, "jobs"); !strings.Contains(r.out, catalog.StateFailed) {
 		t.Errorf("jobs says\n%s", r.out)
 	}
 }
@@ -132,9 +134,9 @@ func TestLargestMix(t *testing.T) {
 		job.SetDefaults()
 		searched, _, err := space.Of(ck, job)
 		require.NoError(t, err)
-		on := checkSizes(job, ck, searched)
-		if text := strings.Join(on.remarks, "\n"); err != nil || (want == "") != (text == "") || !strings.Contains(text, want) || (on.pointless != nil) != (want == "fits") {
-			t.Errorf("%s: %q, %v, %v", size, text, on.pointless, err)
+		on := resolve.CheckSizes(job, ck, searched)
+		if text := strings.Join(on.Remarks, "\n"); err != nil || (want == "") != (text == "") || !strings.Contains(text, want) || (on.Pointless != nil) != (want == "fits") {
+			t.Errorf("%s: %q, %v, %v", size, text, on.Pointless, err)
 		}
 	}
 }

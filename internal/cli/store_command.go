@@ -11,7 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/paretopress/paretopress/evalworker/remote"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/launch"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/workflows"
 )
 
@@ -37,42 +40,42 @@ store what they need.`,
 
 // openGivenStore opens the store of --store.
 func (s *session) openGivenStore(ctx context.Context) error {
-	if s.store == "" {
+	if s.launcher.Store == "" {
 		return fault.BadSetting("store", "no store is given, and PARETOPRESS_STORE is not set")
 	}
-	return s.openStore(ctx, "")
+	return s.launcher.OpenStore(ctx, "")
 }
 
 func (s *session) storeList(ctx context.Context) error {
 	if err := s.openGivenStore(ctx); err != nil {
 		return err
 	}
-	v, err := s.remote.Inventory(ctx)
+	v, err := s.launcher.Remote.Inventory(ctx)
 	if err != nil {
 		return err
 	}
-	if s.json {
-		return s.printJSON(v)
+	if s.JSON {
+		return s.PrintJSON(v)
 	}
 	var rows [][]string
 	for _, h := range v.Holders {
-		kind, state := runKind.name, stateUnfinished
+		kind, state := catalog.Run.Name, catalog.StateUnfinished
 		if h.Training {
-			kind = trainingKind.name
+			kind = catalog.Training.Name
 		}
 		if h.Done {
-			state = stateDone
+			state = catalog.StateDone
 		}
-		rows = append(rows, []string{h.ID, kind, state, megabytes(h.Bytes), clock(h.Changed), h.Team})
+		rows = append(rows, []string{h.ID, kind, state, ui.Megabytes(h.Bytes), ui.Clock(h.Changed), h.Team})
 	}
 	if len(rows) > 0 {
-		table(s.Stdout, []string{"ID", "KIND", "STATE", ">NEEDS", "CHANGED", "TEAM"}, rows)
+		ui.Table(s.Stdout, []string{"ID", "KIND", "STATE", ">NEEDS", "CHANGED", "TEAM"}, rows)
 	}
 	all, parts := int64(0), ""
 	for _, kind := range slices.Sorted(maps.Keys(v.Bytes)) {
-		all, parts = all+v.Bytes[kind], parts+", "+kind+" "+megabytes(v.Bytes[kind])
+		all, parts = all+v.Bytes[kind], parts+", "+kind+" "+ui.Megabytes(v.Bytes[kind])
 	}
-	s.printf("%s has %s%s\n", s.remote.Store, megabytes(all), strings.Replace(parts, ",", ":", 1))
+	s.Printf("%s has %s%s\n", s.launcher.Remote.Store, ui.Megabytes(all), strings.Replace(parts, ",", ":", 1))
 	return nil
 }
 
@@ -88,34 +91,34 @@ func (s *session) storePrune(ctx context.Context, age time.Duration, drop []stri
 		if r, err = s.planPruning(ctx, remote.Pruning{Before: time.Now().Add(-age), Drop: drop}); err != nil || dry {
 			return err
 		}
-		return s.remote.Remove(ctx, r)
+		return s.launcher.Remote.Remove(ctx, r)
 	}
 	var err error
 	verb := "would remove"
 	if dry {
 		err = prune(ctx)
 	} else {
-		verb, err = "removed", s.remote.Exclusively(ctx, prune)
+		verb, err = "removed", s.launcher.Remote.Exclusively(ctx, prune)
 	}
 	if err != nil {
 		return err
 	}
 	if len(r.Unknown) > 0 {
-		s.say("models, banks and files stay, since the store does not say what these jobs at work need: %s", strings.Join(r.Unknown, ", "))
+		s.Say("models, banks and files stay, since the store does not say what these jobs at work need: %s", strings.Join(r.Unknown, ", "))
 	}
-	if s.json {
-		return s.printJSON(r)
+	if s.JSON {
+		return s.PrintJSON(r)
 	}
 	for _, id := range r.Jobs {
-		s.printf("%s %s\n", verb, id)
+		s.Printf("%s %s\n", verb, id)
 	}
-	s.printf("%s %d objects, %s\n", verb, r.Objects, megabytes(r.Bytes))
+	s.Printf("%s %d objects, %s\n", verb, r.Objects, ui.Megabytes(r.Bytes))
 	return nil
 }
 
 // planPruning returns what a pruning removes, given the jobs that run now.
 func (s *session) planPruning(ctx context.Context, p remote.Pruning) (r remote.Removal, err error) {
-	v, err := s.remote.Inventory(ctx)
+	v, err := s.launcher.Remote.Inventory(ctx)
 	if err == nil {
 		p.Running, err = s.runningJobs(ctx)
 	}
@@ -124,7 +127,7 @@ func (s *session) planPruning(ctx context.Context, p remote.Pruning) (r remote.R
 	}
 	for _, id := range p.Drop {
 		if slices.Contains(p.Running, id) {
-			return r, fault.Usage("%s is at work; end it first: paretopress jobs cancel %[1]s%s", id, s.serverFlags())
+			return r, fault.Usage("%s is at work; end it first: paretopress jobs cancel %[1]s%s", id, s.launcher.ServerFlags())
 		}
 		if !slices.ContainsFunc(v.Holders, func(h remote.Holder) bool { return h.ID == id }) {
 			return r, fault.Usage("the store has no job %s; paretopress store ls lists them", id)
@@ -135,16 +138,16 @@ func (s *session) planPruning(ctx context.Context, p remote.Pruning) (r remote.R
 
 // runningJobs returns the ids of the jobs that run on the server, if there is one.
 func (s *session) runningJobs(ctx context.Context) (ids []string, err error) {
-	b, err := s.connect(ctx)
-	if errors.Is(err, errNoServer) {
-		s.say("no server is named, so only the store says which jobs are unfinished")
+	b, err := s.launcher.Connect(ctx)
+	if errors.Is(err, launch.ErrNoServer) {
+		s.Say("no server is named, so only the store says which jobs are unfinished")
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	defer b.close(s)
-	all, err := workflows.Jobs(ctx, b.client, b.namespace)
+	defer b.Close()
+	all, err := workflows.Jobs(ctx, b.Client, b.Namespace)
 	for _, j := range all {
 		ids = append(ids, j.ID)
 	}

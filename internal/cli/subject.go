@@ -7,9 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/resolve"
 )
 
 // runAndPoint accepts a run and a point of it, one of the two that [session.subject] knows, or no
@@ -28,14 +30,14 @@ func (s *session) subject(cmd *cobra.Command, args []string) ([]string, error) {
 		return args, nil
 	}
 	name := args[0]
-	if _, err := s.findJob(name, runKind.name); err == nil {
+	if _, err := s.catalog.FindJob(name, catalog.Run.Name); err == nil {
 		return []string{name, "best"}, nil
 	}
 	if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) && name != jobs.Builtin && !hub.IsRef(hub.Find(name)) {
-		if len(s.idsLike(name)) > 0 {
+		if len(s.catalog.IDsLike(name)) > 0 {
 			return []string{name, "best"}, nil
 		}
-		return nil, fault.Usage("there is no run %s (paretopress jobs list shows them; give the folder of one that was moved), and %s", name, absent(name))
+		return nil, fault.Usage("there is no run %s (paretopress jobs list shows them; give the folder of one that was moved), and %s", name, resolve.Absent(name))
 	}
 	return nil, modelArgument(cmd, args)
 }
@@ -49,12 +51,12 @@ func (s *session) pointOf(cmd *cobra.Command, args []string, others ...string) (
 			return "", fault.Usage("--%s cannot be combined with a run", name)
 		}
 	}
-	if folder, err = s.findRun(args[0]); err != nil {
+	if folder, err = s.catalog.FindRun(args[0]); err != nil {
 		return "", err
 	}
 	model := ""
 	if f := cmd.Flags().Lookup("model"); f.Changed {
 		model = f.Value.String()
 	}
-	return folder, s.findModel(cmd.Context(), folder, model)
+	return folder, s.resolver.FindModel(cmd.Context(), folder, model)
 }

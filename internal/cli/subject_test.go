@@ -13,7 +13,8 @@ import (
 // model.
 func TestSubject(t *testing.T) {
 	t.Chdir(t.TempDir())
-	s := session{data: t.TempDir()}
+	s := newSession(Options{Getenv: func(string) string { return "" }})
+	s.catalog.Data = t.TempDir()
 	if err := (jobs.Run{}).Write("a-run"); err != nil {
 		t.Fatal(err)
 	}
@@ -26,9 +27,9 @@ func TestSubject(t *testing.T) {
 		{args: []string{"a-run", "1"}, want: []string{"a-run", "1"}, model: jobs.Builtin},
 		{args: []string{"hf:o/n"}, model: "hf:o/n"},
 		{args: []string{"o/n"}, model: "o/n"},
-		{args: []string{s.data}, model: s.data},
+		{args: []string{s.catalog.Data}, model: s.catalog.Data},
 		{args: []string{"a-ran"}, model: jobs.Builtin, err: "there is no run a-ran (paretopress jobs list shows them; give the folder of one that was moved), and there is no file"},
-		{args: []string{filepath.Join(s.data, "x.gguf")}, model: jobs.Builtin, err: "no file or folder"},
+		{args: []string{filepath.Join(s.catalog.Data, "x.gguf")}, model: jobs.Builtin, err: "no file or folder"},
 	} {
 		cmd := s.evalCommand()
 		got, err := s.subject(cmd, test.args)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/report"
 )
@@ -50,7 +51,7 @@ larger and costs no more. The levels stay in the bank, where runs of the same mo
 	for _, name := range []string{"model", "text", "quant-method", "bits", "group", "seq-len", "max-windows", "calibration-tokens", "numerics", "bank"} {
 		f.AddFlag(all.Lookup(name))
 	}
-	s.cache.flag(f)
+	memoryFlags(f, &s.resolver.Cache)
 	return cmd
 }
 
@@ -80,7 +81,7 @@ func (s *session) bankSurvey(ctx context.Context, flags *pflag.FlagSet, o survey
 	if err != nil {
 		return err
 	}
-	b.progress.close()
+	b.progress.Close()
 	if o.plot != "" {
 		var out bytes.Buffer
 		if err := report.WriteSurvey(&out, strings.TrimPrefix(filepath.Ext(o.plot), "."), survey); err != nil {
@@ -90,8 +91,8 @@ func (s *session) bankSurvey(ctx context.Context, flags *pflag.FlagSet, o survey
 			return err
 		}
 	}
-	if s.json {
-		return s.printJSON(survey)
+	if s.JSON {
+		return s.PrintJSON(survey)
 	}
 	s.printSurvey(survey)
 	return nil
@@ -131,9 +132,9 @@ func (s *session) printSurvey(survey *report.Survey) {
 	for _, r := range rows {
 		cells = append(cells, append([]string{r.name, fmt.Sprintf("%.3f", r.bits)}, r.cells...))
 	}
-	table(s.Stdout, head, cells)
-	s.printf("estimated KL from the original model, nats per token, if all modules of a kind have the level; * pays for some size, () another level is no larger and better\n")
-	fmt.Fprintln(s.Stdout)
+	ui.Table(s.Stdout, head, cells)
+	s.Printf("estimated KL from the original model, nats per token, if all modules of a kind have the level; * pays for some size, () another level is no larger and better\n")
+	s.Printf("\n")
 	var menus [][]string
 	for _, kind := range survey.Kinds {
 		var names []string
@@ -144,5 +145,5 @@ func (s *session) printSurvey(survey *report.Survey) {
 		}
 		menus = append(menus, []string{kind.Name, strings.Join(names, ",")})
 	}
-	table(s.Stdout, []string{"MENU", "LEVELS"}, menus)
+	ui.Table(s.Stdout, []string{"MENU", "LEVELS"}, menus)
 }

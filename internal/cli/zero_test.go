@@ -36,7 +36,7 @@ func TestZero(t *testing.T) {
 			walk(sub)
 		}
 	}
-	walk((&session{Options: Options{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }}}).root())
+	walk((newSession(Options{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }})).root())
 	if checked < 50 {
 		t.Errorf("only %d numbers were found", checked)
 	}

@@ -20,7 +20,13 @@ const module = "github.com/paretopress/paretopress"
 var arrows = map[string][]string{
 	"cmd/paretopress":                  {"internal/cli", "internal/machine"},
 	"evalworker/check":                 {"evalworker/drafts", "evalworker/corpus", "evalworker/evaluator", "evalworker/task", "internal/fault", "internal/ordered", "model", "model/tokenizer", "objective", "workflows/payload"},
-	"internal/cli":                     {"internal/joblog", "evalworker/drafts", "evalworker/check", "evalworker/host", "evalworker/task", "internal/fault", "internal/codec", "internal/metrics", "internal/store", "evalworker/evaluator", "evalworker/evaluator/llama", "internal/llama", "evalworker/speed", "internal/jobs", "internal/machine", "workflows", "evalworker", "internal/devserver", "internal/devserver/lease", "bank", "level", "model", "search", "space", "internal/durable", "internal/hub", "internal/kernel", "evalworker/training", "objective", "report", "workflows/payload", "internal/workpool", "internal/plaintext", "internal/jobdir", "evalworker/forecast", "evalworker/front", "evalworker/inputs", "evalworker/price", "evalworker/remote", "evalworker/results", "evalworker/rundir", "evalworker/score", "export", "internal/collection", "internal/device", "internal/packed", "internal/start", "evalworker/writer"},
+	".":                                {"evalworker", "evalworker/check", "evalworker/front", "evalworker/score", "internal/catalog", "internal/fault", "internal/jobs", "internal/kernel", "internal/llama", "internal/resolve", "internal/ui", "objective", "workflows", "workflows/payload"},
+	"internal/ui":                      {"evalworker/front", "internal/jobs", "objective", "report", "workflows", "workflows/payload"},
+	"internal/catalog":                 {"evalworker", "evalworker/front", "evalworker/results", "evalworker/rundir", "evalworker/training", "internal/durable", "internal/fault", "internal/jobdir", "internal/jobs", "internal/start", "internal/ui", "workflows", "workflows/payload"},
+	"internal/resolve":                 {"evalworker", "evalworker/check", "evalworker/drafts", "evalworker/evaluator", "evalworker/evaluator/llama", "evalworker/forecast", "evalworker/front", "evalworker/inputs", "evalworker/price", "evalworker/remote", "evalworker/rundir", "evalworker/score", "evalworker/task", "evalworker/training", "evalworker/writer", "export", "internal/catalog", "internal/device", "internal/durable", "internal/fault", "internal/hub", "internal/jobdir", "internal/jobs", "internal/kernel", "internal/llama", "internal/machine", "internal/packed", "internal/plaintext", "internal/start", "internal/ui", "level", "model", "objective", "report", "search", "space", "workflows", "workflows/payload"},
+	"internal/launch":                  {"bank", "evalworker", "evalworker/evaluator", "evalworker/front", "evalworker/remote", "internal/catalog", "internal/codec", "internal/devserver", "internal/devserver/lease", "internal/durable", "internal/fault", "internal/hub", "internal/jobdir", "internal/joblog", "internal/jobs", "internal/machine", "internal/metrics", "internal/resolve", "internal/store", "internal/ui", "workflows", "workflows/payload"},
+	"internal/summary":                 {"evalworker/check", "evalworker/evaluator", "evalworker/forecast", "evalworker/front", "evalworker/price", "evalworker/results", "evalworker/training", "evalworker/writer", "internal/catalog", "internal/durable", "internal/jobdir", "internal/jobs", "internal/launch", "internal/resolve", "internal/start", "internal/ui", "level", "model", "objective", "report", "search", "space", "workflows/payload"},
+	"internal/cli":                     {"bank", "evalworker", "evalworker/check", "evalworker/evaluator", "evalworker/evaluator/llama", "evalworker/front", "evalworker/host", "evalworker/inputs", "evalworker/price", "evalworker/remote", "evalworker/results", "evalworker/rundir", "evalworker/score", "evalworker/speed", "evalworker/task", "evalworker/training", "export", "internal/catalog", "internal/codec", "internal/collection", "internal/device", "internal/devserver", "internal/durable", "internal/fault", "internal/hub", "internal/jobdir", "internal/jobs", "internal/kernel", "internal/launch", "internal/llama", "internal/resolve", "internal/start", "internal/summary", "internal/ui", "internal/workpool", "level", "model", "objective", "report", "search", "workflows", "workflows/payload"},
 	"internal/start":                   {"internal/jobs"},
 	"internal/collection":              {"export", "internal/durable", "internal/hub", "internal/jobs", "internal/start", "model", "model/gguf", "objective", "report"},
 	"internal/generaltext":             {},
@@ -111,7 +117,7 @@ var arrows = map[string][]string{
 var tests = map[string][]string{
 	"cmd/paretopress":            {"internal/store/storetest", "internal/durable", "internal/modeltest"},
 	"internal/store":             {"internal/store/storetest"},
-	"internal/cli":               {"internal/packed", "model/gguf", "internal/store/storetest", "internal/llama/llamatest", "internal/builtin", "internal/hub/hubtest", "internal/fault", "internal/modeltest"},
+	"internal/cli":               {".", "internal/builtin", "internal/devserver/lease", "internal/hub/hubtest", "internal/llama/llamatest", "internal/modeltest", "internal/packed", "internal/store", "internal/store/storetest", "model/gguf", "space"},
 	"evalworker/evaluator":       {"internal/modeltest"},
 	"evalworker/corpus":          {"internal/modeltest"},
 	"evalworker/drafts":          {"internal/modeltest"},
@@ -181,7 +187,8 @@ func TestImportArrows(t *testing.T) {
 			if imp == "C" {
 				t.Errorf("%s: imports C; the program is built without cgo", file)
 			}
-			if inner, ok := strings.CutPrefix(imp, module+"/"); ok {
+			if within(imp, module) {
+				inner := path.Join(".", strings.TrimPrefix(imp, module))
 				test := strings.HasSuffix(file, "_test.go") && (inner == dir || slices.Contains(tests[dir], inner))
 				if !test && !slices.Contains(allowed, inner) {
 					t.Errorf("%s: %s may not import %s", file, dir, inner)

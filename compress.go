@@ -1,0 +1,126 @@
+package paretopress
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"go.temporal.io/sdk/client"
+
+	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/workflows"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// Compress carries a job out, in this process or, with [Options.Client], as a workflow.
+//
+// All work is stored as it is done. The same call, or the command with --resume, goes on after ctx
+// was cancelled or the process was killed; a job that is done returns at once. A job that was Quick
+// goes on to a better file when it is given again without that.
+//
+// With an error, the result still has the run's ID and Folder once these are known, and the best
+// files so far if there are any. Errors in the job match [ErrUsage]; see also [SettingOf].
+func Compress(ctx context.Context, job Job, o Options) (Result, error) {
+	rs, err := o.resolver()
+	if err != nil {
+		return Result{}, err
+	}
+	defer rs.CloseModels()
+	p, done, err := begin(ctx, rs, job, o.Out)
+	if err != nil {
+		return Result{}, err
+	}
+	rs.CloseModels() // the work loads its own
+	w := evalworker.NewWorkbench(rs.Options())
+	defer func() { _ = w.Close() }() // all results are stored already
+	switch {
+	case done: // but a user may have moved a file
+		_, err = w.WriteFiles(ctx, payload.WriteFilesInput{Folder: p.Folder}, func(now payload.Progress) { rs.Watch(workflows.ActivityWriteFiles, now) })
+	case o.Client != nil:
+		err = noteEnd(ctx, p.Folder, onServer(ctx, rs, p, o.Client))
+	default:
+		if err = p.NoteLimits(); err == nil {
+			_, err = w.Run(ctx, p.Input(), rs.Watch)
+		}
+		err = noteEnd(ctx, p.Folder, err)
+	}
+	result, unread := resultOf(p)
+	return result, cmp.Or(err, unread)
+}
+
+// begin plans a run and makes its folder, or reports that it is done.
+func begin(ctx context.Context, rs *resolve.Resolver, job Job, out string) (p resolve.RunPlan, done bool, err error) {
+	r, err := job.request(out)
+	if err == nil {
+		err = rs.CompleteSize(ctx, &r)
+	}
+	if err == nil {
+		p, err = rs.PlanRun(ctx, r)
+	}
+	if err == nil && p.Exists {
+		err = p.Update()
+	}
+	if err == nil {
+		done, err = rs.Begin(ctx, &p)
+	}
+	if err != nil || done {
+		return p, done, err
+	}
+	if err = rs.Catalog.RegisterRun(p.ID, p.Folder); err == nil && !p.Exists {
+		err = p.Create(p.Write)
+	}
+	if err != nil {
+		return p, false, err
+	}
+	return p, false, catalog.MarkStopped(p.Folder, catalog.StateKilled) // if this process dies
+}
+
+// noteEnd notes in the folder of a run how its work has ended, for the command jobs, and returns the
+// error of the call.
+func noteEnd(ctx context.Context, folder string, err error) error {
+	switch {
+	case err == nil:
+		return catalog.MarkStopped(folder, "")
+	case ctx.Err() != nil:
+		return errors.Join(ctx.Err(), catalog.MarkStopped(folder, catalog.StateInterrupted))
+	}
+	return errors.Join(err, catalog.MarkFailed(folder, err))
+}
+
+// pollInterval is the time between two questions about the progress of a workflow.
+const pollInterval = 500 * time.Millisecond
+
+// onServer starts the workflow of a run or attaches to it, and works on it until it ends.
+func onServer(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, c client.Client) (err error) {
+	o := rs.Options()
+	o.Slots = p.Job.Workers
+	worker, err := evalworker.New(c, o)
+	if err == nil {
+		err = worker.Start()
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, worker.Stop()) }()
+	if err := p.Start(ctx, c, p.Input()); err != nil {
+		return err
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- workflows.Await(ctx, c, p.ID) }()
+	for tick := time.Tick(pollInterval); ; {
+		select {
+		case err := <-ended:
+			return workflows.Cause(err)
+		case <-tick:
+		}
+		status, _ := workflows.GetStatus(ctx, c, p.ID) // the next question may be answered
+		for _, a := range status.Pending {
+			if a.Running {
+				rs.Watch(a.Activity, a.Progress)
+			}
+		}
+	}
+}

@@ -1,0 +1,143 @@
+package paretopress_test
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/paretopress/paretopress"
+)
+
+// small returns a job on the builtin model that takes seconds.
+func small() paretopress.Job {
+	return paretopress.Job{Size: "2.4MB", Settings: map[string]string{"seq-len": "64", "max-windows": "32", "calibration-tokens": "1024", "types": "q4_0,q5_0"}}
+}
+
+func read(t *testing.T, path string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	require.NoError(t, err)
+	return data
+}
+
+// TestCompress takes one job through its first file, a cancelled refining and its end, and compares
+// the file with the one of an undisturbed call.
+func TestCompress(t *testing.T) {
+	o, job := paretopress.Options{Data: t.TempDir()}, small()
+	job.Quick = true
+	quick, err := paretopress.Compress(t.Context(), job, o)
+	require.NoError(t, err)
+	require.Nil(t, quick.Files[0].KL)
+	first := read(t, quick.Files[0].Path)
+	require.EqualValues(t, len(first), quick.Files[0].Bytes)
+	require.LessOrEqual(t, len(first), 2_400_000)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	job.Quick, o.Progress = false, func(p paretopress.Progress) {
+		if p.Step == "Refine" && p.Unit == "blocks" && p.Done == 2 {
+			cancel()
+		}
+	}
+	cancelled, err := paretopress.Compress(ctx, job, o)
+	require.ErrorIs(t, err, context.Canceled)
+	require.Equal(t, first, read(t, cancelled.Files[0].Path), "the best file so far")
+
+	o.Progress = nil
+	done, err := paretopress.Compress(t.Context(), job, o)
+	require.NoError(t, err)
+	require.Equal(t, quick.ID, done.ID)
+	require.Positive(t, done.Files[0].KL.Value)
+	require.NotEmpty(t, done.Front)
+	refined := read(t, done.Files[0].Path)
+	require.NotEqual(t, first, refined)
+
+	require.NoError(t, os.Remove(done.Files[0].Path))
+	o.Progress = func(p paretopress.Progress) { require.Equal(t, "WriteFiles", p.Step) }
+	again, err := paretopress.Compress(t.Context(), job, o)
+	require.NoError(t, err)
+	require.Equal(t, done, again)
+
+	out := filepath.Join(t.TempDir(), "small.gguf")
+	whole, err := paretopress.Compress(t.Context(), job, paretopress.Options{Data: t.TempDir(), Out: out})
+	require.NoError(t, err)
+	require.Equal(t, out, whole.Files[0].Path)
+	require.Equal(t, refined, read(t, out))
+
+	score, err := paretopress.Evaluate(t.Context(), paretopress.Evaluation{Model: out, Teacher: "builtin", Windows: 1}, paretopress.Options{})
+	require.NoError(t, err)
+	require.Positive(t, score.KL.Value)
+	require.Less(t, score.KL.Value, 0.05)
+
+	broken, prompts := filepath.Join(t.TempDir(), "broken.gguf"), filepath.Join(t.TempDir(), "prompts.txt")
+	require.NoError(t, os.WriteFile(broken, refined[:len(refined)/2], 0o644))
+	require.NoError(t, os.WriteFile(prompts, []byte("The\n"), 0o644))
+	results, err := paretopress.Check(t.Context(), paretopress.Checking{Original: "builtin", Files: []string{out, broken}, Prompts: prompts, MaxTokens: 4}, paretopress.Options{})
+	require.NoError(t, err)
+	require.True(t, results[0].Passed, results[0].Verdict)
+	require.False(t, results[1].Passed)
+}
+
+// TestTime checks that a job whose time is up at once ends with its first rounding, measured.
+func TestTime(t *testing.T) {
+	job := small()
+	job.Time = time.Millisecond
+	res, err := paretopress.Compress(t.Context(), job, paretopress.Options{Data: t.TempDir()})
+	require.NoError(t, err)
+	require.NotNil(t, res.Files[0].KL)
+	require.NotContains(t, string(read(t, filepath.Join(res.Folder, "front.json"))), `"refined"`)
+}
+
+func TestErrorsNameTheirSetting(t *testing.T) {
+	for setting, job := range map[string]paretopress.Job{
+		"model":   {Model: filepath.Join(t.TempDir(), "none.gguf")},
+		"size":    {Size: "100kB"},
+		"time":    {Time: -time.Hour},
+		"seq-len": {Settings: map[string]string{"seq-len": "long"}},
+		"budget":  {Settings: map[string]string{"budget": "0"}},
+		"method":  {Settings: map[string]string{"method": "luck"}},
+		"modle":   {Settings: map[string]string{"modle": "builtin"}},
+	} {
+		data := t.TempDir()
+		_, err := paretopress.Compress(t.Context(), job, paretopress.Options{Data: data})
+		require.ErrorIs(t, err, paretopress.ErrUsage, setting)
+		require.Equal(t, setting, paretopress.SettingOf(err), err)
+		require.NoDirExists(t, filepath.Join(data, "runs"))
+	}
+}
+
+// TestFromAnotherModule builds the program of the manual where no internal package can be named.
+func TestFromAnotherModule(t *testing.T) {
+	here, err := os.Getwd()
+	require.NoError(t, err)
+	const module = "github.com/paretopress/paretopress"
+	_, program, _ := strings.Cut(string(read(t, "docs/library.md")), "```go\n")
+	program, _, _ = strings.Cut(program, "```")
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"main.go": program,
+		"go.sum":  string(read(t, "go.sum")),
+		"go.mod":  strings.Replace(string(read(t, "go.mod")), module, "example.test/user", 1) + "require " + module + " v0.0.0\nreplace " + module + " => " + strconv.Quote(here) + "\n",
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	}
+	run := func(args ...string) string {
+		cmd := exec.CommandContext(t.Context(), "go", args...)
+		cmd.Dir = dir
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		return string(out)
+	}
+	run("build", "-o", os.DevNull)
+	packages := run("list", "-deps")
+	require.Contains(t, packages, "go.temporal.io/sdk/client")
+	require.NotContains(t, packages, "go.temporal.io/server")
+	require.NotContains(t, packages, "cobra")
+}

@@ -1,0 +1,29 @@
+package catalog
+
+import (
+	"os"
+	"path/filepath"
+
+	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/workflows"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// HomeNote says so where a run with a store waits for this machine, which has its folder, and not
+// for any worker.
+func HomeNote(st payload.Status) string {
+	if _, err := os.Stat(filepath.Join(st.Folder, jobdir.Store)); err != nil {
+		return ""
+	}
+	for _, a := range st.Pending {
+		if a.Running || workflows.InPool(a.Activity) {
+			return ""
+		}
+	}
+	k, err := KindAt(st.Folder)
+	if err != nil {
+		return ""
+	}
+	return "waits for this machine, which has its folder: paretopress " + k.Command + " --resume --out " + jobs.ShellWord(st.Folder)
+}

@@ -1,0 +1,432 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"go.temporal.io/api/serviceerror"
+	"go.temporal.io/api/workflowservice/v1"
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/contrib/envconfig"
+	"go.temporal.io/sdk/converter"
+	"go.temporal.io/sdk/log"
+
+	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/internal/devserver"
+	"github.com/paretopress/paretopress/internal/devserver/lease"
+	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/joblog"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/ui"
+	"github.com/paretopress/paretopress/workflows"
+)
+
+// Backend is the Temporal server that a command talks to, with the server and the workers that this
+// process runs.
+type Backend struct {
+	Client    client.Client
+	Namespace string
+	Address   string
+	ui        string            // address of the UI, empty if not known
+	server    *devserver.Server // nil unless this process runs it
+	workers   *evalworker.Worker
+	other     lease.Info // of the process that serves the data folder; zero if this one does, or for a cluster
+
+	payloads   converter.DataConverter // reads what the server has of jobs
+	unreadable *unreadable
+	warn       func(format string, args ...any)
+}
+
+// Embedded reports whether this process runs the server.
+func (b *Backend) Embedded() bool { return b.server != nil }
+
+// stays reports whether the server goes on with a job when this command ends. An embedded server
+// does not, be it this command's or another command's.
+func (b *Backend) stays() bool { return !b.Embedded() && !b.other.Embedded }
+
+// Close stops what this process runs, workers first and the server last, so that no work is lost.
+func (b *Backend) Close() {
+	b.stopWorkers()
+	if b.Client != nil {
+		b.Client.Close()
+	}
+	if b.server != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
+		defer cancel()
+		if err := b.server.Stop(ctx); err != nil {
+			b.warn("paretopress: stopping the server: %v", err)
+		}
+	}
+}
+
+// stopWorkers stops the workers of this process, if it has any.
+func (b *Backend) stopWorkers() {
+	if b.workers == nil {
+		return
+	}
+	if err := b.workers.Stop(); err != nil {
+		b.warn("paretopress: stopping the workers: %v", err)
+	}
+	b.workers = nil
+}
+
+// named reports whether the user named a Temporal server for this command, by a flag or the
+// environment.
+func (ln *Launcher) named() bool {
+	return !ln.Here && (ln.Address != "" || ln.Profile != "" || ln.Getenv("TEMPORAL_ADDRESS") != "" || ln.Getenv("TEMPORAL_PROFILE") != "")
+}
+
+// Elsewhere reports whether jobs go to the user's own Temporal server: either one that the user
+// named or, unless a server runs on the data folder, the one in the default profile of the standard
+// configuration file, which temporal config set writes.
+func (ln *Launcher) Elsewhere() bool {
+	if ln.Here {
+		return false
+	}
+	if ln.named() {
+		return true
+	}
+	if ln.Catalog.Data != "" {
+		if _, running := lease.Lookup(ln.Catalog.Data); running {
+			return false
+		}
+	}
+	file := ln.temporalFile()
+	if file == "" {
+		return false
+	}
+	conf, err := envconfig.LoadClientConfig(envconfig.LoadClientConfigOptions{ConfigFilePath: file})
+	if err != nil {
+		return true // dial reports it
+	}
+	profile := conf.Profiles["default"]
+	return profile != nil && profile.Address != ""
+}
+
+// temporalFile returns the path of Temporal's configuration file, or "" if there is none.
+func (ln *Launcher) temporalFile() string {
+	file := ln.Getenv("TEMPORAL_CONFIG_FILE")
+	if file == "" {
+		for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "AppData"} { // by which the library finds it
+			if ln.Getenv(name) != os.Getenv(name) {
+				return ""
+			}
+		}
+		file = envconfig.DefaultConfigFilePath()
+	}
+	if _, err := os.Stat(file); err != nil && ln.Getenv("TEMPORAL_CONFIG_FILE") == "" {
+		return ""
+	}
+	return file
+}
+
+// ErrNoServer means that no server runs that could answer.
+var ErrNoServer = errors.New("no server is running")
+
+// errNoAnswer means that nothing answers at the address of a server.
+var errNoAnswer = errors.New("no Temporal server answers")
+
+// errNoNamespace means that the server lacks the namespace that the user named.
+var errNoNamespace = errors.New("no namespace")
+
+// Connect connects to a running server: the one that the user named, or else the one that another
+// process runs on the data folder.
+func (ln *Launcher) Connect(ctx context.Context) (*Backend, error) {
+	b, err := ln.find(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.checkNamespace(ctx); err != nil {
+		b.Client.Close()
+		return nil, err
+	}
+	return b, nil
+}
+
+// find is connect without a look at the namespace.
+func (ln *Launcher) find(ctx context.Context) (*Backend, error) {
+	if ln.Elsewhere() {
+		return ln.dial(ctx, client.Options{}, "")
+	}
+	if err := ln.Catalog.NeedData(); err != nil {
+		return nil, err
+	}
+	info, ok := lease.Lookup(ln.Catalog.Data)
+	if !ok {
+		return nil, fmt.Errorf("%w on data folder %s: start one with paretopress server, or name one with --address", ErrNoServer, ln.Catalog.Data)
+	}
+	if keys, err := ln.Keys(); err != nil {
+		return nil, err
+	} else if err := keys.Fits(info.Keys); err != nil {
+		return nil, fault.Usage("process %d serves data folder %s, and %w", info.PID, ln.Catalog.Data, err)
+	}
+	// TLS settings and API keys in the environment are not meant for our own server.
+	b, err := ln.dial(ctx, client.Options{HostPort: info.Address, Namespace: ln.namespaceOr(devserver.DefaultNamespace)}, info.UI)
+	switch now, ok := lease.Lookup(ln.Catalog.Data); {
+	case err == nil:
+		b.other = info
+	case errors.Is(err, errNoNamespace):
+		return nil, err
+	case ctx.Err() == nil && (!ok || now != info): // it has just ended
+		return nil, fmt.Errorf("%w on data folder %s any more", ErrNoServer, ln.Catalog.Data)
+	case ctx.Err() == nil:
+		return nil, fmt.Errorf("process %d, which serves data folder %s, does not answer; is it suspended? %w", info.PID, ln.Catalog.Data, err)
+	}
+	return b, err
+}
+
+// withPort returns an address with the port of Temporal's servers, unless it has another. gRPC
+// would take the HTTPS port.
+func withPort(address string) string {
+	if _, _, err := net.SplitHostPort(address); err == nil || address == "" || strings.Contains(address, "/") {
+		return address
+	}
+	return net.JoinHostPort(strings.Trim(address, "[]"), "7233")
+}
+
+// answerTimeout is how long a server may take to answer the first questions.
+const answerTimeout = 10 * time.Second
+
+// dial opens a client with the given options or, if they have no address, with the options from the
+// flags and the standard Temporal environment configuration.
+func (ln *Launcher) dial(ctx context.Context, o client.Options, ui string) (*Backend, error) {
+	if o.HostPort == "" {
+		var err error
+		o, err = envconfig.LoadClientOptions(envconfig.LoadClientOptionsRequest{
+			ConfigFilePath: ln.temporalFile(), ConfigFileProfile: ln.Profile, EnvLookup: environment(ln.Getenv)})
+		if err != nil {
+			return nil, fault.Usage("Temporal configuration: %w", err)
+		}
+		if ln.Address != "" {
+			o.HostPort = ln.Address
+		}
+		if ln.Namespace != "" {
+			o.Namespace = ln.Namespace
+		}
+		o.HostPort = withPort(o.HostPort)
+	}
+	keys, err := ln.Keys()
+	if err != nil {
+		return nil, err
+	}
+	unreadable := new(unreadable)
+	keys.Configure(&o, unreadable.note)
+	if ln.metrics != nil {
+		ln.metrics.Configure(&o)
+	}
+	if ln.Log != nil {
+		o.Interceptors = append(o.Interceptors, joblog.New(ln.Log))
+	}
+	o.Logger = quietLogger{}
+	if err := checkCertificates(o.ConnectionOptions); err != nil {
+		return nil, err
+	}
+	handshakes := watch(&o.ConnectionOptions)
+	o.ConnectionOptions.DialOptions = append(o.ConnectionOptions.DialOptions, explainCalls(o.HostPort))
+	bounded, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	c, err := client.DialContext(bounded, o)
+	if err != nil {
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		by := ""
+		if file := ln.temporalFile(); file != "" && ui == "" && ln.Address == "" && ln.Getenv("TEMPORAL_ADDRESS") == "" {
+			by = fmt.Sprintf(", which %s names (without that file, as with TEMPORAL_CONFIG_FILE=%s, the program brings its own)", file, os.DevNull)
+		}
+		if why := handshakes.why(o, err); why == hangsUp {
+			return nil, fmt.Errorf("the Temporal server at %s%s cannot be used: %w", o.HostPort, by, errHangsUp)
+		} else if why != "" {
+			return nil, fmt.Errorf("the Temporal server at %s%s cannot be used: %s", o.HostPort, by, why)
+		}
+		if ln.recalled {
+			by = fmt.Sprintf(", where the job runs (--address %s goes on with it on this machine alone)", NoServer)
+		}
+		return nil, fmt.Errorf("%w at %s%s: %w", errNoAnswer, o.HostPort, by, err)
+	}
+	if o.Namespace == "" {
+		o.Namespace = client.DefaultNamespace
+	}
+	// Other errors than that it is missing are left to the calls that need it: some may not ask for
+	// it.
+	_, err = c.WorkflowService().DescribeNamespace(bounded, &workflowservice.DescribeNamespaceRequest{Namespace: o.Namespace})
+	if missing := (*serviceerror.NamespaceNotFound)(nil); errors.As(err, &missing) {
+		c.Close()
+		return nil, fmt.Errorf("the Temporal server at %s has %w %s: name another one with --namespace, or create it with: temporal operator namespace create --address %s --namespace %s",
+			o.HostPort, errNoNamespace, o.Namespace, o.HostPort, jobs.ShellWord(o.Namespace))
+	}
+	return &Backend{Client: c, Namespace: o.Namespace, Address: o.HostPort, ui: ui, payloads: o.DataConverter, unreadable: unreadable, warn: ln.Say}, nil
+}
+
+// Disk space in bytes for the database of a server: to start with, and below which it cannot grow.
+// Without it, the server waits for its own database until every call has timed out.
+const (
+	firstRoom = 8 << 20
+	leastRoom = 1 << 20
+)
+
+// serve starts the embedded server and, with slots above 0, workers in this process.
+func (ln *Launcher) serve(ctx context.Context, o devserver.Options, slots, threads int) (*Backend, error) {
+	if err := ln.Catalog.NeedData(); err != nil {
+		return nil, err
+	}
+	o.DataDir = ln.Catalog.Data
+	o.Namespace = ln.namespaceOr(devserver.DefaultNamespace)
+	if err := durable.CheckSpace(ln.Catalog.Data, firstRoom); err != nil {
+		return nil, fmt.Errorf("no room for the server's database, choose another disk with --data: %w", err)
+	}
+	keys, err := ln.Keys()
+	if err != nil {
+		return nil, err
+	}
+	if keys.Encrypt() {
+		o.Codec = keys.Handler
+	}
+	if slots > 0 {
+		o.Keys = keys.IDs()
+	}
+	server, err := devserver.Start(o)
+	if err != nil {
+		return nil, err
+	}
+	b, err := ln.dial(ctx, client.Options{HostPort: server.Address(), Namespace: o.Namespace}, server.UI())
+	if err != nil {
+		b = &Backend{warn: ln.Say}
+	}
+	b.server = server
+	if err == nil {
+		err = ln.keepInterrupted(ctx, b)
+	}
+	if err == nil && slots > 0 {
+		err = ln.startWorkers(b, slots, threads)
+	}
+	if err != nil {
+		b.Close()
+		return nil, err
+	}
+	return b, nil
+}
+
+// startWorkers starts workers for b in this process.
+func (ln *Launcher) startWorkers(b *Backend, slots, threads int) error {
+	o := ln.Resolver.Options()
+	o.Slots, o.Threads = slots, threads
+	o.Hub.Verify = ln.daemon != nil && ln.Remote != nil // a damaged model would fail the jobs of others
+	var w *evalworker.Worker
+	var err error
+	if ln.Remote == nil {
+		w, err = evalworker.New(b.Client, o)
+	} else if home, e := ln.homeID(); e != nil && ln.daemon == nil { // on a full disk it is the home of no folder
+		err = e
+	} else {
+		if card, ok := ln.Resolver.Card(context.Background()); ok {
+			ln.Remote.Card = cmp.Or(card.Description, card.Name)
+		}
+		w, err = evalworker.NewRemote(b.Client, o, ln.Remote, home, true)
+		if err == nil && b.Embedded() {
+			w.AlsoLocal(b.Client)
+		}
+		if err == nil && ln.daemon != nil {
+			w.Stay(ln.service(b))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return ln.startWorker(b, w)
+}
+
+// startWorker starts a worker for b, which takes the jobs of all keys that this process has.
+func (ln *Launcher) startWorker(b *Backend, w *evalworker.Worker) error {
+	keys, err := ln.Keys()
+	if err != nil {
+		return err
+	}
+	w.AlsoKeys(keys.Reads()...)
+	if err := w.Start(); err != nil {
+		return fmt.Errorf("start workers: %w", err)
+	}
+	b.workers = w
+	if ln.daemon != nil {
+		ln.daemon.workers.Store(w)
+	}
+	return nil
+}
+
+// Attributes registers the search attributes, by which runs can be found by model and phase in the
+// UI, and reports whether the namespace has them; it may not allow it.
+func (ln *Launcher) Attributes(ctx context.Context, b *Backend) bool {
+	err := workflows.RegisterAttributes(ctx, b.Client, b.Namespace)
+	if err != nil && ctx.Err() == nil {
+		ln.Say("note    the job runs without search attributes, which docs/temporal.md lists for the namespace's owner: %s", ui.OneLine(err))
+	}
+	return err == nil
+}
+
+func (ln *Launcher) namespaceOr(def string) string {
+	if ln.Namespace != "" {
+		return ln.Namespace
+	}
+	return def
+}
+
+// RunURL returns the URL of a run's page in the Temporal UI, or "" if the UI's address is not
+// known.
+func (b *Backend) RunURL(id string) string {
+	if b.ui == "" {
+		return ""
+	}
+	return RunURL(b.ui, b.Namespace, id)
+}
+
+// RunURL returns the URL of a run's page in the UI at the address ui.
+func RunURL(ui, namespace, id string) string {
+	return fmt.Sprintf("%s/namespaces/%s/workflows/%s", ui, namespace, url.PathEscape(id))
+}
+
+// environment looks variables up in the injected environment.
+type environment func(string) string
+
+func (e environment) Environ() []string { return os.Environ() }
+
+func (e environment) LookupEnv(name string) (string, bool) {
+	v := e(name)
+	return v, v != ""
+}
+
+// quietLogger discards the log of the SDK: commands report errors themselves.
+type quietLogger struct{}
+
+var _ log.Logger = quietLogger{}
+
+func (quietLogger) Debug(string, ...any) {}
+
+func (quietLogger) Info(string, ...any) {}
+
+func (quietLogger) Warn(string, ...any) {}
+
+func (quietLogger) Error(string, ...any) {}
+
+// ResumeCommand returns the command that resumes a job.
+func (ln *Launcher) ResumeCommand(id string) string {
+	return "paretopress jobs resume " + id + ln.ServerFlags()
+}
+
+// ServerFlags returns the flags that name the server for suggested commands.
+func (ln *Launcher) ServerFlags() string {
+	f := ln.Catalog.DataFlag()
+	for _, v := range []struct{ name, value string }{{"address", ln.Address}, {"namespace", ln.Namespace}, {"profile", ln.Profile}} {
+		if v.value != "" {
+			f += " --" + v.name + " " + jobs.ShellWord(v.value)
+		}
+	}
+	return f
+}

@@ -1,0 +1,41 @@
+package launch
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/ui"
+)
+
+// The default profile of Temporal's configuration file names a server, unless it has no address.
+func TestTemporalFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "temporal.toml")
+	env := map[string]string{"TEMPORAL_CONFIG_FILE": file}
+	s := New(resolve.New(&catalog.Catalog{Console: &ui.Console{Getenv: func(name string) string { return env[name] }}}))
+	for text, want := range map[string]bool{
+		"[profile.default]\naddress = \"example.test:7233\"\n": true,
+		"[profile.default]\nnamespace = \"mine\"\n":            false,
+		"[profile.other]\naddress = \"other.example:7233\"\n":  false,
+		"[profile.default\n":                                   true, // an error to report
+		"":                                                     false,
+	} {
+		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
+		require.Equal(t, want, s.Elsewhere(), text)
+	}
+	env = nil
+	require.Equal(t, "", s.temporalFile(), "the environment of the process is not the session's")
+}
+
+// TestWithPort checks that an address without a port gets the one of Temporal's servers.
+func TestWithPort(t *testing.T) {
+	for address, want := range map[string]string{"box": "box:7233", "10.0.0.2": "10.0.0.2:7233", "::1": "[::1]:7233", "[::1]": "[::1]:7233", "box:80": "box:80", "dns:///box": "dns:///box", "": ""} {
+		if got := withPort(address); got != want {
+			t.Errorf("%q becomes %q, want %q", address, got, want)
+		}
+	}
+}

@@ -1,0 +1,243 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"runtime"
+	"time"
+
+	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/devserver"
+	"github.com/paretopress/paretopress/internal/devserver/lease"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/ui"
+	"github.com/paretopress/paretopress/workflows"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// Steps are the steps of execute that differ between runs and trainings.
+type Steps struct {
+	Write func() error                        // writes the job's file into its folder
+	Start func(b *Backend) error              // starts the workflow or attaches to it
+	Print func(*Backend, time.Duration) error // prints the result
+}
+
+// Order says which job execute carries out, and how.
+type Order struct {
+	Kind    catalog.Kind
+	At      catalog.Location
+	Workers int // evaluations at once, if this process runs the server
+	Ports   Ports
+	Resume  bool
+	quick   bool   // it stops at its first file
+	Detach  bool   // it is handed to a server that stays, and not followed
+	Again   string // how to go on after a failure, if not by --resume
+
+	KeepModels bool // the caller still needs the models that it has opened
+}
+
+// Ports are those of an embedded server and its UI; 0 is any free one.
+type Ports struct{ Server, UI int }
+
+// Execute writes a job into its folder, starts its workflow or attaches to it, follows it to the
+// end and prints the result.
+func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
+	k, p, workers := o.Kind, o.At, o.Workers
+	if err := ln.Team.check(); err != nil {
+		return err
+	}
+	if p.Exists {
+		if err := ln.UseJobServer(p.Folder); err != nil {
+			return err
+		}
+	}
+	defer ln.join(p.ID)()
+	b, err := ln.backendFor(ctx, o)
+	ln.first = ""
+	if err != nil {
+		return err
+	}
+	defer func() { b.Close() }()
+	folder, running, err := b.Running(ctx, p.ID)
+	if err != nil {
+		return err
+	}
+	if running && payload.Hosted(folder) && !p.Exists {
+		return fault.Usage("this job was handed to the workers and is at work; follow it with: paretopress jobs watch %s%s", p.ID, ln.ServerFlags())
+	}
+	if (running || folder != "" && catalog.Interrupted(folder)) && folder != p.Folder {
+		if _, err := os.Stat(folder); !errors.Is(err, fs.ErrNotExist) {
+			return fault.Usage("this job was started in %s; continue it with: paretopress %s --resume --out %s", folder, k.Command, jobs.ShellWord(folder))
+		}
+		if err := workflows.Halt(ctx, b.Client, p.ID, "its folder is gone"); err != nil {
+			return err
+		}
+		running = false
+	}
+	// The same command tries a job again that has failed for good: its cause may have been mended.
+	if p.Exists && !o.Resume && !running && !catalog.FailedForGood(p.Folder) {
+		if why := catalog.WhyFailed(p.Folder); why != "" {
+			return fault.Usage("%s holds a %s of this job that has failed: %s; add --resume to try it again", p.Folder, k.Name, why)
+		}
+		return fault.Usage("%s holds an unfinished %s of this job; add --resume to continue it", p.Folder, k.Name)
+	}
+	if err := ln.Catalog.RegisterRun(p.ID, p.Folder); err != nil {
+		return err
+	}
+	if !p.Exists {
+		if err := p.Create(do.Write); err != nil {
+			return err
+		}
+	}
+	if err := do.Start(b); err != nil {
+		if ctx.Err() != nil { // it may have been started
+			return ln.leave(b, k, p, o.quick)
+		}
+		return err
+	}
+	state := "" // of the job if this process dies
+	if !b.stays() {
+		state = catalog.StateKilled
+	}
+	if err := catalog.MarkStopped(p.Folder, state); err != nil {
+		return err
+	}
+	if o.Detach {
+		return ln.printDetached(ctx, b, p.ID, p.Folder, nil)
+	}
+	began := time.Now()
+	ln.Say("%-7s %s", k.Name, p.ID)
+	ln.Say("folder  %s", p.Folder)
+	if url := b.RunURL(p.ID); url != "" {
+		ln.Say("watch   %s", url)
+	}
+	if !ln.Elsewhere() {
+		for _, other := range b.others(ctx, p.ID) {
+			ln.Say("also    %s runs on this server, and both take longer; to end it: paretopress jobs cancel %s%s", other, other, ln.Catalog.DataFlag())
+		}
+	}
+	if !b.Embedded() {
+		ln.warnWithoutWorkers(ctx, b, false)
+	}
+	for renewals := 0; ; renewals++ {
+		err = ln.Follow(ctx, b, p.ID, func(ctx context.Context) (*Backend, error) { return ln.succeed(ctx, b, workers) })
+		if !errors.Is(err, ErrEmptied) && !workflows.Lost(err) || renewals == maxRenewals {
+			break
+		}
+		ln.Say("the store was emptied: the job goes on from its folder")
+		if err = ln.goOn(ctx, b, p.ID, workers, do.Start); err != nil {
+			break
+		}
+	}
+	if ctx.Err() != nil {
+		return ln.leave(b, k, p, o.quick)
+	}
+	switch {
+	case errors.Is(err, errOutOfSight):
+		return fmt.Errorf("%s %s: %w", k.Name, p.ID, err)
+	case err == nil:
+		err = catalog.MarkStopped(p.Folder, "")
+	case catalog.Interrupted(p.Folder):
+		err = errors.New("it was interrupted in another terminal")
+	case errors.Is(err, errCancelled):
+		err = errors.Join(err, catalog.MarkStopped(p.Folder, catalog.StateCancelled))
+	case !errors.Is(err, ErrNoServer): // which may have it still
+		err = errors.Join(err, catalog.MarkFailed(p.Folder, err))
+	}
+	if b.Embedded() {
+		for _, other := range b.others(ctx, p.ID) {
+			ln.Say("also    %s stops with this command, unless another one follows it; go on with: %s", other, ln.ResumeCommand(other))
+		}
+	}
+	if err != nil && !workflows.Resumable(err) {
+		return fmt.Errorf("%s %s: %w", k.Name, p.ID, err)
+	}
+	if err != nil {
+		how := fmt.Sprintf("resume with: paretopress %s --resume --out %s%s", k.Command, jobs.ShellWord(p.Folder), again(o.quick))
+		return fmt.Errorf("%s %s: %w; %s", k.Name, p.ID, err, cmp.Or(o.Again, how))
+	}
+	return do.Print(b, time.Since(began))
+}
+
+// goOn starts a job anew whose store was emptied.
+func (ln *Launcher) goOn(ctx context.Context, b *Backend, id string, workers int, start func(*Backend) error) error {
+	if err := workflows.Halt(ctx, b.Client, id, "its store was emptied"); err != nil {
+		return err
+	}
+	if err := ln.reopenStore(ctx, b); err != nil {
+		return err
+	}
+	if b.Embedded() {
+		if err := ln.startWorkers(b, workers, runtime.GOMAXPROCS(0)); err != nil {
+			return err
+		}
+	}
+	return start(b)
+}
+
+// maxRenewals is how often a job goes on by itself after its store was emptied. A rule of a bucket
+// may remove objects one by one.
+const maxRenewals = 20
+
+// again returns the flag with which a job that stops at its first file is resumed.
+func again(quick bool) string {
+	if quick {
+		return " --quick"
+	}
+	return ""
+}
+
+// leave ends a command that the user has interrupted: its job goes on if the server does, and is
+// stopped otherwise.
+func (ln *Launcher) leave(b *Backend, k catalog.Kind, p catalog.Location, quick bool) error {
+	if b.stays() && ln.Remote != nil {
+		ln.Say("\nthe other machines finish what they have begun; a worker that stays takes a run over after some minutes, and this machine goes on with: paretopress %s --resume --out %s%s%s", k.Command, jobs.ShellWord(p.Folder), again(quick), ln.ServerFlags())
+		return ui.ErrInterrupted
+	}
+	if b.stays() {
+		ln.Say("\nthe job continues; watch it with: paretopress jobs watch %s%s", p.ID, ln.ServerFlags())
+		return ui.ErrInterrupted
+	}
+	ln.Say("\nstopping; resume with: paretopress %s --resume --out %s%s%s", k.Command, jobs.ShellWord(p.Folder), again(quick), ln.Catalog.DataFlag())
+	if err := ln.interrupt(b, p); err != nil {
+		ln.Say("paretopress: %v", err)
+	}
+	return ui.ErrInterrupted
+}
+
+// backendFor returns the server for a job: one that is running already, or the embedded one with
+// workers. It waits for a server that another process is just starting or stopping.
+func (ln *Launcher) backendFor(ctx context.Context, o Order) (*Backend, error) {
+	if o.Detach {
+		return ln.stayingServer(ctx)
+	}
+	b, err := ln.reach(ctx, devserver.Options{Port: o.Ports.Server, UIPort: o.Ports.UI}, o.Workers, ServerPatience)
+	if err == nil && b.Embedded() {
+		ln.Say("started the Temporal server on %s", ln.Catalog.Data)
+	}
+	return b, err
+}
+
+// reach connects to the server that is running, or starts the embedded one with workers. While
+// another process is starting or stopping a server, it waits for the given time.
+func (ln *Launcher) reach(ctx context.Context, o devserver.Options, workers int, patience time.Duration) (*Backend, error) {
+	o.Embedded = true
+	for began := time.Now(); ; time.Sleep(pollInterval) {
+		b, err := ln.Connect(ctx)
+		if !errors.Is(err, ErrNoServer) {
+			return b, err
+		}
+		b, err = ln.serve(ctx, o, workers, runtime.GOMAXPROCS(0))
+		if !errors.Is(err, lease.ErrInUse) || time.Since(began) > patience || ctx.Err() != nil {
+			return b, err
+		}
+	}
+}
+
+// ServerPatience is how long to wait for a server that another process is starting or stopping.
+const ServerPatience = 30 * time.Second

@@ -1,0 +1,96 @@
+package resolve
+
+import (
+	"context"
+
+	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/evalworker/inputs"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/ui"
+	"github.com/paretopress/paretopress/model"
+)
+
+// announce says what is to be known of a job on its model before any work, and what a run of a
+// user's model will take, only to the first answer if it is quick. It fails if there is nothing to
+// compress, unless it is forced to, or if a disk lacks room.
+func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
+	ck, err := rs.OpenAny(ctx, p.Job.Model)
+	if err != nil {
+		return err
+	}
+	if err := rs.CheckLlama(ck); err != nil {
+		return err
+	}
+	if p.Job.Memory != "" && p.Job.Context == "" {
+		rs.Say("context %d tokens; --context gives another", p.Job.ContextTokens(ck.Config().MaxPositions))
+	}
+	on := CheckSizes(p.Job, ck, p.Space)
+	for _, remark := range on.Remarks {
+		rs.Say("%s", remark)
+	}
+	if !p.Force {
+		err = on.Pointless
+	}
+	if err == nil {
+		err = checkDisk(p.Folder, on.Files)
+	}
+	if err == nil {
+		rs.SayTemplate(p.Job, ck)
+		rs.SayImportance(p.Job, ck)
+	}
+	if err != nil {
+		return err
+	}
+	if p.Job.Model == jobs.Builtin { // a run of which takes a minute or two
+		return nil
+	}
+	if !evaluator.InEngine(ck.Config()) { // which would take minutes to time
+		rs.Say("expect  a file with the mix that prices pick, then how close it is to the original; steps to a better mix need gradients, which llama.cpp does not give")
+		return nil
+	}
+	if rs.stored() != nil && rs.Site.Elsewhere() { // nobody knows how fast the workers are that there will be
+		return nil
+	}
+	f, err := rs.Forecast(ctx, p.Job)
+	if err != nil {
+		return err
+	}
+	if err := CheckDisks(p.Job.Bank, f.Disk, p.Folder, on.Files); err != nil {
+		return err
+	}
+	rs.Say("expect  %s", ForecastText(f, p.Quick))
+	if note := TextNote(f.Text); note != "" {
+		rs.Say("note    %s", note)
+	}
+	rs.Say("disk    %s", DiskText(f))
+	if note := TimeNote(p.Job.Time, f); note != "" {
+		rs.Say("note    %s", note)
+	}
+	return nil
+}
+
+// SayTemplate warns of a chat template that fails, or that a download may have missed.
+func (rs *Resolver) SayTemplate(job jobs.Run, ck *model.Checkpoint) {
+	if len(ck.Glob("tokenizer.json")) > 0 && len(ck.Glob("tokenizer_config.json"))+len(ck.Glob("chat_template.*")) == 0 && job.Deployable != "" && job.Model != jobs.Builtin {
+		rs.Say("note    the folder has no tokenizer_config.json, so the file gets no chat template: download it, if the model has one")
+	}
+	err := inputs.CheckTemplate(ck, job)
+	switch {
+	case err == nil:
+	case job.WritesText():
+		rs.Say("warning %s, so the model will write a text without conversations; give one with --text", ui.OneLine(err))
+	default:
+		rs.SayRefused(err)
+	}
+}
+
+// SayRefused warns of conversations that are joined without a chat template.
+func (rs *Resolver) SayRefused(err error) { rs.Say("warning %s", ui.OneLine(err)) }
+
+// SayImportance says which matrices of a model the importance file of a job does not know.
+func (rs *Resolver) SayImportance(job jobs.Run, ck *model.Checkpoint) {
+	lacks, err := inputs.WithoutImportance(ck, job)
+	if err == nil && len(lacks) > 0 { // errors were found before
+		rs.Say("note    %s says nothing of %d matrices, such as %s: all their inputs count alike", job.Imatrix, len(lacks), lacks[0])
+	}
+}

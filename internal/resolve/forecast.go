@@ -1,0 +1,97 @@
+package resolve
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/evalworker/forecast"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/machine"
+	"github.com/paretopress/paretopress/internal/ui"
+)
+
+// Forecast measures how long a job will take here.
+func (rs *Resolver) Forecast(ctx context.Context, job jobs.Run) (forecast.Forecast, error) {
+	w := evalworker.NewWorkbench(rs.Options())
+	defer w.Close() // opened for reading only
+	return w.Forecast(ctx, job)
+}
+
+// ForecastSeconds holds the durations of a forecast in seconds. The first file is there after Text
+// and Levels.
+type ForecastSeconds struct {
+	Text    float64 `json:"text"`
+	Levels  float64 `json:"levels"`
+	Search  float64 `json:"search"`
+	Refine  float64 `json:"refine"`
+	HeldOut float64 `json:"held_out"`
+}
+
+func SecondsOf(f forecast.Forecast) ForecastSeconds {
+	return ForecastSeconds{Text: f.Text.Seconds(), Levels: f.Levels.Seconds(), Search: f.Search.Seconds(), Refine: f.Refine.Seconds(), HeldOut: f.HeldOut.Seconds()}
+}
+
+// ForecastText formats a forecast: when the first answer is there, and what follows unless the run
+// is quick.
+func ForecastText(f forecast.Forecast, quick bool) string {
+	if quick {
+		return fmt.Sprintf("the file after about %s", ui.About(f.Text+f.Levels))
+	}
+	if f.Refine > 0 {
+		return fmt.Sprintf("the first answer after about %s, then about %s to refine it and %s to measure what it is worth; a search, if it pays, takes up to %s",
+			ui.About(f.Text+f.Levels), ui.About(f.Refine), ui.About(f.HeldOut), ui.About(f.Search))
+	}
+	return fmt.Sprintf("the first answer after about %s, then up to %s for a better one and %s to measure what it is worth", ui.About(f.Text+f.Levels), ui.About(f.Search), ui.About(f.HeldOut))
+}
+
+// TimeNote says so where the first answer takes longer than the time that a job is given, if it has
+// any: it is made all the same. Otherwise it returns "".
+func TimeNote(limit time.Duration, f forecast.Forecast) string {
+	first := f.Text + f.Levels
+	if limit <= 0 || first <= limit {
+		return ""
+	}
+	return fmt.Sprintf("--time %v counts from the first answer, which takes about %s by itself", limit, ui.About(first))
+}
+
+// TextNote says how long the model writes a text, if that is worth a person's while, and what saves
+// the time. Otherwise it returns "".
+func TextNote(text time.Duration) string {
+	if text < 10*time.Second {
+		return ""
+	}
+	return fmt.Sprintf("the model takes about %s of that to write a text; --text FILE, with text like what it will read, saves them", ui.About(text))
+}
+
+// DiskText formats the disk space of a forecast.
+func DiskText(f forecast.Forecast) string {
+	text := ui.Megabytes(max(f.Disk, 1000)) // whatever a run does, it writes some numbers
+	if f.DiskMost > f.Disk+f.Disk/10 {
+		text += fmt.Sprintf(", at most %s if the search asks for every level", ui.Megabytes(f.DiskMost))
+	}
+	return text
+}
+
+// CheckDisks returns an error if the file systems of two folders, which may be one, lack room for
+// what a run will write: levels to its bank, files to its own folder.
+func CheckDisks(bank string, levels int64, folder string, files int64) error {
+	a, _, known := machine.DiskOf(bank)
+	if b, _, ok := machine.DiskOf(folder); known && ok && machine.SameDisk(a, b) {
+		return checkDisk(bank, levels+files)
+	}
+	if err := checkDisk(folder, files); err != nil {
+		return err
+	}
+	return checkDisk(bank, levels)
+}
+
+// checkDisk returns an error if the file system of a folder, which need not exist yet, lacks room.
+func checkDisk(folder string, bytes int64) error {
+	folder, free, ok := machine.DiskOf(folder)
+	if ok && bytes > free {
+		return fmt.Errorf("the run will write %s below %s, where %s are free: choose another disk with --data, --bank and --out", ui.Megabytes(bytes), folder, ui.Megabytes(free))
+	}
+	return nil
+}

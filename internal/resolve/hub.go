@@ -1,0 +1,163 @@
+package resolve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/hub"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/ui"
+	"github.com/paretopress/paretopress/model"
+)
+
+// Hub returns the Hugging Face hub that the environment names.
+func (rs *Resolver) Hub() *hub.Client {
+	c := hub.New(rs.Getenv)
+	c.CheckConfig = model.CheckConfig
+	return c
+}
+
+// FetchModel downloads a model of the Hugging Face hub into the cache. It returns a reference that
+// pins the model to a commit, and the path for [model.Open]. A reference to any other model is
+// returned unchanged as both.
+func (rs *Resolver) FetchModel(ctx context.Context, ref string) (pinned, path string, err error) {
+	given := ref
+	if ref = hub.Find(given); !hub.IsRef(ref) {
+		if _, err := os.Stat(ref); ref != "" && ref != jobs.Builtin && errors.Is(err, fs.ErrNotExist) {
+			return "", "", errors.New(Absent(ref))
+		}
+		rs.warnOfModel(ref, ref)
+		return ref, ref, nil
+	}
+	r, err := hub.Parse(ref)
+	if err != nil {
+		return "", "", fault.AsUsage(err)
+	}
+	m, err := rs.Download(ctx, r, rs.before != nil)
+	var l *hub.Lacking
+	if errors.As(err, &l) {
+		if err := rs.before(l); err != nil {
+			return "", "", err
+		}
+		m, err = rs.Download(ctx, r, false)
+	}
+	if err != nil && hub.IsName(given) {
+		err = fmt.Errorf("%s; and from the hub: %w", Absent(given), err)
+	}
+	if err != nil {
+		return "", "", err
+	}
+	if m.Offline != nil {
+		rs.Say("taking %s from the cache: %s", m.Ref, ui.OneLine(m.Offline))
+	}
+	rs.warnOfModel(m.Ref.String(), m.Path)
+	return m.Ref.String(), m.Path, nil
+}
+
+// Download fetches a model of the hub and shows its progress. hold keeps weights from being
+// downloaded, as [hub.Client] has it.
+func (rs *Resolver) Download(ctx context.Context, r hub.Ref, hold bool) (hub.Model, error) {
+	const label = "download"
+	p := rs.NewProgress()
+	client := rs.Hub()
+	client.Hold = hold
+	m, err := client.Fetch(ctx, r, func(now hub.Progress) {
+		if hold && r.File == "" && now.Note == "" { // a few small files
+			return
+		}
+		note := now.File
+		if now.Note != "" {
+			note = now.Note
+		}
+		p.Report(label, "bytes", now.Done, now.Total, note)
+	})
+	if err == nil {
+		p.Finish(label, m.Ref.String())
+	}
+	p.Close()
+	return m, err
+}
+
+// Absent says that there is no model of a name here, what is where it was looked for, and how the
+// hub would have it.
+func Absent(name string) string {
+	text := fmt.Sprintf("there is no file or folder %s here", name)
+	if folder := filepath.Dir(name); folder != "." {
+		var names []string
+		entries, err := os.ReadDir(folder)
+		for _, e := range entries {
+			if !strings.HasPrefix(e.Name(), ".") {
+				names = append(names, e.Name())
+			}
+		}
+		const most = 4
+		switch {
+		case err != nil:
+			text += fmt.Sprintf(", nor a folder %s", folder)
+		case len(names) > most:
+			text += fmt.Sprintf("; %s has %s and %d more", folder, strings.Join(names[:most], ", "), len(names)-most)
+		case len(names) > 0:
+			text += fmt.Sprintf("; %s has %s", folder, strings.Join(names, ", "))
+		}
+	}
+	if r, err := hub.Parse("hf:" + name); err == nil && !hub.IsName(name) && !strings.HasSuffix(strings.ToLower(r.Name), ".gguf") {
+		text += fmt.Sprintf("; a model of the hub would be %s", r)
+	}
+	return text
+}
+
+// OpenAny opens a model of any architecture, after downloading it if it is on the hub. All checks
+// of a command share it: it stays open until [session.CloseModels].
+func (rs *Resolver) OpenAny(ctx context.Context, ref string) (*model.Checkpoint, error) {
+	_, path, err := rs.FetchModel(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	if ck := rs.models[path]; ck != nil {
+		return ck, nil
+	}
+	ck, err := model.OpenAny(path)
+	if err != nil {
+		return nil, err
+	}
+	if rs.models == nil {
+		rs.models = map[string]*model.Checkpoint{}
+	}
+	rs.models[path] = ck
+	return ck, nil
+}
+
+// CloseModels closes the models that [session.OpenAny] has opened.
+func (rs *Resolver) CloseModels() {
+	for _, ck := range rs.models {
+		_ = ck.Close() // opened for reading only
+	}
+	rs.models = nil
+}
+
+// warnOfModel prints, once in a command, what is left out of the model in a folder. The user knows
+// the model as name.
+func (rs *Resolver) warnOfModel(name, folder string) {
+	path, _ := filepath.Abs(folder) // without a working directory there is no folder to find
+	if info, err := os.Stat(folder); err != nil || !info.IsDir() || rs.warned[path] {
+		return
+	}
+	ck, err := model.OpenAny(folder)
+	if err != nil {
+		return // the command reports it when it opens the model
+	}
+	defer func() { _ = ck.Close() }() // opened for reading only
+	if rs.warned == nil {
+		rs.warned = map[string]bool{}
+	}
+	rs.warned[path] = true
+	for _, line := range ck.Warnings() {
+		rs.Say("warning %s: %s", name, line)
+	}
+}

@@ -1,0 +1,122 @@
+package resolve
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
+	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobs"
+	library "github.com/paretopress/paretopress/internal/llama"
+	"github.com/paretopress/paretopress/model"
+)
+
+// Options returns the options of a workbench.
+func (rs *Resolver) Options() evalworker.Options {
+	return evalworker.Options{Cache: rs.Cache.Size(), Hub: rs.Hub(), Evaluators: rs.evaluators(), Try: llama.Trier(rs.LlamaOptions())}
+}
+
+// evaluators lists what can score models beside the engine.
+func (rs *Resolver) evaluators() map[string]evaluator.Loader {
+	return map[string]evaluator.Loader{llama.Name: llama.Loader(rs.LlamaOptions())}
+}
+
+func (rs *Resolver) LlamaOptions() llama.Options {
+	return llama.Options{Folder: rs.LlamaFolder(), Getenv: rs.Getenv}
+}
+
+// LlamaFolder returns the folder that --llama names. The data folder keeps it, so that commands
+// that go on with a job find the same libraries; others prefer what the environment names.
+func (rs *Resolver) LlamaFolder() string {
+	kept := filepath.Join(rs.Catalog.Data, "llama-folder")
+	if rs.Llama == "" {
+		if rs.Getenv(library.Variable) != "" {
+			return ""
+		}
+		data, err := os.ReadFile(kept)
+		if err != nil {
+			return ""
+		}
+		if _, err = library.Find(string(data), rs.Getenv); err != nil { // it has gone
+			return ""
+		}
+		return string(data)
+	}
+	dir, err := filepath.Abs(rs.Llama)
+	if err != nil {
+		return rs.Llama
+	}
+	if _, err := library.Find(dir, rs.Getenv); err == nil && rs.Catalog.Data != "" {
+		_ = durable.Write(kept, []byte(dir)) // it only saves typing; without a data folder there are no jobs
+	}
+	return dir
+}
+
+// preferCard has llama.cpp score the candidates of a new run if it finds a graphics card here,
+// where the run's workers are, and if the run needs nothing that only the engine does. Unless the
+// user chose the numerics, they become fast then. A run that the engine began stays with it.
+func (rs *Resolver) preferCard(ctx context.Context, job *jobs.Run, numerics bool) error {
+	if job.Evaluator != "" || job.Model == jobs.Builtin || job.Deployable != jobs.DeployableGGUF || job.Heal != "" || job.Teacher != "" || rs.Site.Elsewhere() && rs.stored() == nil {
+		return nil
+	}
+	key, err := job.Key()
+	if err != nil {
+		return err
+	}
+	if _, folder, err := rs.Catalog.Known(RunName(*job), key); err != nil || folder != "" {
+		return err
+	}
+	card, ok := rs.cardFor(ctx)
+	if !ok {
+		return nil
+	}
+	job.Evaluator = llama.Name
+	if !numerics {
+		job.Numerics = jobs.NumericsFast
+	}
+	rs.Say("card    %s: llama.cpp scores there (--evaluator engine: on the CPU)", cmp.Or(card.Description, card.Name))
+	return nil
+}
+
+// cardFor finds the graphics card that would score the candidates of a new run: this machine's or,
+// for a run with a store on another server, a worker's card.
+func (rs *Resolver) cardFor(ctx context.Context) (library.Device, bool) {
+	if rs.stored() == nil || !rs.Site.Elsewhere() {
+		return rs.Card(ctx)
+	}
+	w := evalworker.NewWorkbench(evalworker.Options{Slots: 1})
+	w.Connect(rs.stored())
+	defer func() { _ = w.Close() }()
+	for _, m := range w.Machines() {
+		if m.Card != "" {
+			return library.Device{Description: m.Card + " of " + m.Host}, true
+		}
+	}
+	return library.Device{}, false
+}
+
+// CheckLlama returns an error for a model that only llama.cpp computes where it is not installed.
+func (rs *Resolver) CheckLlama(ck *model.Checkpoint) error {
+	if evaluator.InEngine(ck.Config()) {
+		return nil
+	}
+	if _, err := library.Find(rs.LlamaFolder(), rs.Getenv); err != nil {
+		return fmt.Errorf("the engine does not know architecture %q, and %w; export --config rounds such a model without it", ck.Config().Arch, err)
+	}
+	return nil
+}
+
+// CheckEvaluator returns an error for an evaluator that there is not; empty is the one that fits.
+func CheckEvaluator(name string) error {
+	if names := []string{evaluator.Engine, llama.Name}; name != "" && name != names[0] && name != names[1] {
+		return fault.BadSetting("evaluator", "%q is neither %s", name, strings.Join(names, " nor "))
+	}
+	return nil
+}

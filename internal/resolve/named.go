@@ -1,0 +1,85 @@
+package resolve
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/internal/jobs"
+)
+
+// takeNamed turns an --out that names a GGUF file into r.named: the run then lives in the data
+// folder, and keeps a copy of its file at that path. A folder of such a name stays a folder. If no
+// job is given, the run to resume is the last one that was started with this path.
+func (rs *Resolver) takeNamed(r *RunRequest) (err error) {
+	if info, err := os.Stat(r.Out); !strings.EqualFold(filepath.Ext(r.Out), ".gguf") || err == nil && info.IsDir() {
+		return nil
+	}
+	if r.Away {
+		return fault.BadSetting("out", "a job that is handed over writes no file on this machine; leave --out out, and fetch the file with: paretopress export ID best --out %s", jobs.ShellWord(r.Out))
+	}
+	if r.named, err = filepath.Abs(r.Out); err != nil {
+		return err
+	}
+	if r.Out = ""; r.namesJob() || !r.Resume {
+		return nil
+	}
+	_, folders, err := rs.Catalog.ListRuns()
+	var last time.Time
+	for _, folder := range folders {
+		if at := catalog.Changed(folder, jobdir.Named); evalworker.Named(folder) == r.named && at.After(last) {
+			r.Out, last = folder, at
+		}
+	}
+	if err == nil && r.Out == "" {
+		err = fault.BadSetting("resume", "no run in %s writes %s; paretopress jobs lists those that can be resumed", rs.Catalog.RunsDir(), r.named)
+	}
+	return err
+}
+
+// checkNamed returns an error if a job cannot end with its file at the named path.
+func checkNamed(named string, job jobs.Run) error {
+	if named == "" {
+		return nil
+	}
+	files := job.Files()
+	if job.Deployable != jobs.DeployableGGUF || len(files) == 0 {
+		return fault.BadSetting("out", "%s is the name of a GGUF file, and this job writes none: ask for one with --size, or name a folder", named)
+	}
+	for _, f := range files {
+		path := evalworker.NamedPath(named, f.Size, len(files))
+		if durable.Covers(path, job.Model, job.Teacher) != "" {
+			return fault.BadSetting("out", "%s is the model that the run reads; take another name", path)
+		}
+		if err := evalworker.CheckNamed(path); err != nil {
+			return fault.BadSetting("out", "%w", err)
+		}
+		_, discard, err := durable.Stage(path) // hours before the file is written there
+		if err != nil {
+			return fault.BadSetting("out", "%w", err)
+		}
+		discard()
+	}
+	return nil
+}
+
+// Write writes the job of a new run into its folder.
+func (p RunPlan) Write() error {
+	return errors.Join(p.Job.Write(p.Folder), evalworker.SetNamed(p.Folder, p.named))
+}
+
+// Update notes in the folder of a run that has begun where its models are now, and the path for
+// its GGUF file. A run that is resumed without one keeps its own.
+func (p RunPlan) Update() error {
+	if err := p.noteModels(); err != nil || p.named == "" && p.Resume {
+		return err
+	}
+	return evalworker.SetNamed(p.Folder, p.named)
+}

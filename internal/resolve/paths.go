@@ -1,0 +1,91 @@
+package resolve
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	questions "github.com/paretopress/paretopress/evalworker/task"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/hub"
+	"github.com/paretopress/paretopress/internal/jobs"
+)
+
+// pathSetting is the path that a setting gives.
+type pathSetting struct {
+	Key    string
+	Path   *string
+	Exists bool // it must exist
+}
+
+// AbsoluteJob makes the paths of a run absolute. read says that its texts and its questions are yet
+// to be read, and so must exist.
+func AbsoluteJob(job *jobs.Run, read bool) error {
+	return absolutePaths(pathSetting{"model", &job.Model, true}, pathSetting{"teacher", &job.Teacher, true}, pathSetting{"text", &job.Text, read},
+		pathSetting{"held-out-text", &job.HeldOutText, read}, pathSetting{"task", &job.Task, read}, pathSetting{"imatrix", &job.Imatrix, read}, pathSetting{"bank", &job.Bank, false})
+}
+
+// absolutePaths makes paths absolute, except references to models that are no paths, which are for
+// fetchModels.
+func absolutePaths(paths ...pathSetting) (err error) {
+	for _, p := range paths {
+		isModel := p.Key == "model" || p.Key == "teacher"
+		if *p.Path == "" || isModel && (*p.Path == jobs.Builtin || hub.IsRef(hub.Find(*p.Path))) {
+			continue
+		}
+		if _, err := os.Stat(*p.Path); isModel && errors.Is(err, fs.ErrNotExist) {
+			return fault.BadSetting(p.Key, "%s", Absent(*p.Path))
+		}
+		parts := []string{*p.Path}
+		if p.Key == "text" || p.Key == "held-out-text" {
+			parts = jobs.Texts(*p.Path)
+		}
+		for i, part := range parts {
+			if jobs.IsGeneralText(part) || p.Key == "task" && questions.IsBuiltin(part) {
+				continue
+			}
+			if parts[i], err = filepath.Abs(part); err != nil {
+				return fault.BadSetting(p.Key, "%w", err)
+			}
+			root := jobs.TextRoot(parts[i])
+			_, err := os.Stat(root)
+			if matches, _ := filepath.Glob(root); p.Exists && err != nil && len(matches) == 0 {
+				return fault.BadSetting(p.Key, "%w", err)
+			}
+		}
+		*p.Path = strings.Join(parts, ",")
+	}
+	return nil
+}
+
+// PathKeys are the names of all flags, and so keys of job files, whose values are paths.
+var PathKeys = []string{"data", "file", "out", "bank", "model", "teacher", "text", "held-out-text", "task", "prompts", "device", "config", "delta", "subnets", "tensor-types", "imatrix", "importance-from", "llama", "store", "plot", "png", "svg", "csv", "mmproj"}
+
+// listKeys are the path flags that can have several paths, with commas between them.
+var listKeys = []string{"text", "held-out-text"}
+
+// AtHome returns the value of a setting with ~ at the beginning of its paths, if it has any,
+// replaced by the home folder.
+func AtHome(key, value, home string) (string, error) {
+	if !slices.Contains(PathKeys, key) {
+		return value, nil
+	}
+	paths := []string{value}
+	if slices.Contains(listKeys, key) {
+		paths = strings.Split(value, ",")
+	}
+	for i, path := range paths {
+		rest, ok := strings.CutPrefix(strings.TrimSpace(path), "~")
+		if !ok || rest != "" && !strings.HasPrefix(filepath.ToSlash(rest), "/") {
+			continue
+		}
+		if home == "" {
+			return value, fault.BadSetting(key, "%s: HOME is not set", path)
+		}
+		paths[i] = home + rest
+	}
+	return strings.Join(paths, ","), nil
+}

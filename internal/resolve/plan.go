@@ -1,0 +1,321 @@
+package resolve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"go.temporal.io/sdk/client"
+
+	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/evalworker/inputs"
+	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/search"
+	"github.com/paretopress/paretopress/workflows"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// Plan is a job that is about to be started or resumed.
+type Plan[J Job] struct {
+	catalog.Location
+	Job J
+}
+
+// RunPlan is a run that is about to be started or resumed. Its job has the budget and the time in
+// force.
+type RunPlan struct {
+	Plan[jobs.Run]
+	Space  *search.Space // of a new run, once it has been checked
+	Resume bool          // it goes on where it stood
+	Quick  bool          // it ends with its first answer
+	Force  bool          // as in its request
+	named  string        // the same
+
+	Relimited bool // the budget or the time is not the one that the run had
+	moved     bool // its models are at other places than its folder says
+}
+
+// PlanAt returns the plan of the job in a folder, as it began. read is such as [jobs.ReadRun].
+func PlanAt[J Job](id, folder string, read func(folder string) (J, error)) (Plan[J], error) {
+	job, err := read(folder)
+	return Plan[J]{catalog.Location{ID: id, Folder: folder, Exists: true}, job}, err
+}
+
+// shape is what the planning of a kind of job needs to know of it.
+type shape[J Job] struct {
+	kind catalog.Kind
+	read func(folder string) (J, error)
+	// key returns a job without the settings that do not affect the result, so that equal work has
+	// equal ids.
+	key func(J) ([]byte, error)
+	// renewed is such as [inputs.Renewed]; nil if changed inputs do not make another job.
+	renewed func(folder string, job J) (J, []string, error)
+}
+
+var runShape = shape[jobs.Run]{catalog.Run, catalog.ReadNamedRun, jobs.Run.Key, inputs.Renewed}
+
+// keyIn returns the key of the job in a folder.
+func (sh shape[J]) keyIn(folder string) ([]byte, error) {
+	job, err := sh.read(folder)
+	if err != nil {
+		return nil, err
+	}
+	return sh.key(job)
+}
+
+// place derives the id and the folder of a job, and checks what the folder holds. models are those
+// that the job reads. The plan has the job even with an error.
+func (sh shape[J]) place(rs *Resolver, name string, job J, at catalog.Where, models ...string) (p Plan[J], err error) {
+	if p.Job, err = sh.renew(rs, name, job, at); err != nil {
+		return p, err
+	}
+	key, err := sh.key(p.Job)
+	if err == nil {
+		p.Location, err = rs.Catalog.Locate(sh.kind, name, key, at, sh.keyIn, models...)
+	}
+	return p, err
+}
+
+// begun returns the plan of the job that a request resumes by its folder or its id alone.
+func (sh shape[J]) begun(rs *Resolver, r Request[J]) (Plan[J], error) {
+	more := r.Typed
+	if r.File {
+		more = append(slices.Clip(more), "file")
+	}
+	if len(more) > 0 {
+		return Plan[J]{}, fault.Usage("--resume --out takes the job from the folder; leave out --%s", strings.Join(more, ", --"))
+	}
+	return sh.find(rs, r.Out)
+}
+
+// find returns the plan of the job with an id or a folder.
+func (sh shape[J]) find(rs *Resolver, name string) (Plan[J], error) {
+	folder, err := rs.Catalog.FindKind(name, sh.kind)
+	if err != nil {
+		return Plan[J]{}, err
+	}
+	id, err := jobs.ReadID(folder)
+	if err != nil {
+		return Plan[J]{}, err
+	}
+	return PlanAt(id, folder, sh.read)
+}
+
+// Input returns the input of the run's workflow, as far as the plan says it.
+func (p RunPlan) Input() payload.RunInput {
+	in := evalworker.RunInput(p.Folder, p.ID, p.Job)
+	in.Quick = p.Quick
+	return in
+}
+
+// NoteLimits notes in the run's folder how far it is to go now.
+func (p RunPlan) NoteLimits() error {
+	if err := catalog.NoteQuick(p.Folder, p.Quick); err != nil || !p.Relimited {
+		return err
+	}
+	return jobs.Limit(p.Folder, p.Job.Budget, p.Job.Time)
+}
+
+// Start starts the run's workflow or attaches to it.
+func (p RunPlan) Start(ctx context.Context, c client.Client, in payload.RunInput) error {
+	start := workflows.Start
+	if p.Relimited {
+		start = workflows.StartAnew
+	}
+	err := p.NoteLimits()
+	if err == nil {
+		_, err = start(ctx, c, in)
+	}
+	return err
+}
+
+// PlanRun completes a request whose size is settled into the plan of a run, and checks a new one
+// against its model.
+func (rs *Resolver) PlanRun(ctx context.Context, r RunRequest) (p RunPlan, err error) {
+	if p, err = rs.planGiven(ctx, r); err != nil {
+		return p, r.AsTyped(err)
+	}
+	p.Force, p.named = r.Force, r.named
+	if p.Quick = r.IsQuick(); p.Resume && r.Quick == nil && !p.Relimited {
+		p.Quick = catalog.BegunQuick(p.Folder)
+	}
+	if err := checkNamed(r.named, p.Job); err != nil || r.Dry && rs.Ahead != nil {
+		return p, err
+	}
+	if err := MissingModel(p.Job); err != nil || p.Exists {
+		return p, err
+	}
+	p.Space, err = rs.SpaceOf(ctx, p.Job)
+	return p, r.AsTyped(err)
+}
+
+// SpaceOf checks a job against its model, and returns its space.
+func (rs *Resolver) SpaceOf(ctx context.Context, job jobs.Run) (*search.Space, error) {
+	ck, err := rs.OpenAny(ctx, job.Model)
+	if err != nil {
+		return nil, err
+	}
+	searched, err := inputs.CheckOn(ck, job)
+	if errors.Is(err, search.ErrUnreachable) {
+		err = fault.AsUsage(err)
+	}
+	return searched, err
+}
+
+// planNamed derives the run's id and folder from the job and checks what the folder holds.
+func (rs *Resolver) planNamed(ctx context.Context, r RunRequest) (p RunPlan, err error) {
+	job, err := rs.BuildJob(ctx, r)
+	if err != nil {
+		return p, err
+	}
+	name := RunName(job)
+	if job, err = rs.asBegun(name, job, r.Out); err != nil {
+		return p, err
+	}
+	p.Plan, err = runShape.place(rs, name, job, r.Where, job.Model, job.Teacher)
+	if err == nil && !p.Exists {
+		err = checkFiles(p.Folder, p.Job)
+	}
+	if p.Resume = r.Resume; !r.Resume || errors.Is(err, fault.ErrChanged) {
+		return p, err
+	}
+	if err == nil {
+		p.Job, err = p.Job.Limited(p.Folder)
+		return p, err
+	}
+	folder, e := rs.findAlike(ctx, p.Job)
+	if e != nil || folder == "" {
+		return RunPlan{}, cmp.Or(e, err)
+	}
+	r.Job = jobs.Run{Budget: r.Job.Budget, Time: r.Job.Time, Workers: r.Job.Workers}
+	r.Out, r.given = folder, slices.DeleteFunc(slices.Clone(r.Typed), func(key string) bool { return !slices.Contains(limitKeys, key) })
+	if p, err = rs.planResume(ctx, r.Request); gone(p.Job.Model) || gone(p.Job.Teacher) {
+		p.Job, p.moved = p.Job.At(job.Model, job.Teacher), true
+	}
+	return p, err
+}
+
+// asBegun returns the job as an earlier version has begun it, in the folder out or in the data
+// folder, or else the job itself.
+func (rs *Resolver) asBegun(name string, job jobs.Run, out string) (jobs.Run, error) {
+	for _, was := range job.Earlier() {
+		key, err := was.Key()
+		if err != nil {
+			return job, err
+		}
+		_, folder, err := rs.Catalog.Known(name, key)
+		if old, e := catalog.RunKey(cmp.Or(out, folder)); cmp.Or(out, folder) != "" && e == nil && string(old) == string(key) {
+			return was, nil
+		}
+		if err != nil {
+			return job, err
+		}
+	}
+	return job, nil
+}
+
+// RunName returns what the id of a run begins with.
+func RunName(job jobs.Run) string {
+	if aim := cmp.Or(job.Target, job.Memory); aim != "" {
+		return job.Name + "-" + aim
+	}
+	return job.Name
+}
+
+// renew returns a job that is another one than the same command was before, if its model or its
+// texts have changed since: the earlier results are stale.
+func (sh shape[J]) renew(rs *Resolver, name string, job J, at catalog.Where) (J, error) {
+	if sh.renewed == nil {
+		return job, nil
+	}
+	key, err := sh.key(job)
+	if err != nil {
+		return job, err
+	}
+	_, earlier, err := rs.Catalog.Known(name, key)
+	if err != nil {
+		return job, err
+	}
+	for _, folder := range []string{at.Out, earlier} {
+		if folder == "" {
+			continue
+		}
+		if old, err := sh.keyIn(folder); err != nil || string(old) != string(key) {
+			continue
+		}
+		now, changed, err := sh.renewed(folder, job)
+		what := strings.Join(changed, " and ")
+		switch {
+		case err != nil:
+			return job, err
+		case what != "" && folder == at.Out && at.Resume:
+			return job, jobs.ChangedSince(what, sh.kind.Name, folder)
+		case what != "" && folder == at.Out:
+			return job, fault.BadSetting("out", "%s has changed since the %s in %s was started; take another folder, or remove that %[2]s: paretopress jobs rm %[4]s", what, sh.kind.Name, folder, jobs.ShellWord(folder))
+		case what != "":
+			if key, err = sh.key(now); err != nil {
+				return job, err
+			}
+			if _, known, err := rs.Catalog.Known(name, key); err != nil || known != "" {
+				return now, err
+			}
+			rs.Say("changed since the %s in %s: %s; this is another one", sh.kind.Name, folder, what)
+			return now, nil
+		}
+	}
+	return job, nil
+}
+
+// CheckFiles returns an error if a file that a new run will write is in its folder already, unless
+// the same job wrote it before it was removed.
+func checkFiles(folder string, job jobs.Run) error {
+	for _, f := range job.Files() {
+		if evalworker.WroteBefore(filepath.Join(folder, f.Name), job) {
+			continue
+		}
+		for _, path := range []string{filepath.Join(folder, f.Name), filepath.Join(folder, f.Name) + ".md"} {
+			if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
+				return fault.Usage("%s is where the run would write its file: move it, or give another folder with --out", path)
+			}
+		}
+	}
+	return nil
+}
+
+// Begin reports whether a run has what is asked of it already. If not, it checks that the run can
+// be done here, and says what a new one will take.
+func (rs *Resolver) Begin(ctx context.Context, p *RunPlan) (done bool, err error) {
+	rs.before = nil
+	if p.Exists {
+		if names := evalworker.ReplacedFiles(p.Folder); len(names) > 0 {
+			return false, fmt.Errorf("%s is not the file that the run wrote: move it away, and the same command writes it again", filepath.Join(p.Folder, names[0]))
+		}
+		switch at, err := catalog.ReachedBy(p.Folder); {
+		case err != nil:
+			return false, err
+		case at == catalog.ReachedStop && !p.Resume:
+			rs.Say("this job was stopped before its end; continue it with: paretopress run --resume --out %s%s", jobs.ShellWord(p.Folder), rs.Catalog.DataFlag())
+			return true, nil
+		case at == catalog.ReachedEnd && !p.Relimited:
+			rs.Say("this job was done before; these are its results (--seed N searches again)")
+			return true, nil
+		case p.Quick && !p.Resume && catalog.HasFirstFiles(p.Folder):
+			return true, nil
+		case p.Quick && at == catalog.ReachedQuick: // but a file was taken away
+			p.Resume = true
+		}
+	}
+	if err := rs.leaveRoom(ctx, p.Job); err != nil || p.Exists {
+		return false, err
+	}
+	return false, rs.announce(ctx, *p)
+}

@@ -1,0 +1,60 @@
+package resolve
+
+import (
+	"cmp"
+	"context"
+	"os"
+
+	"github.com/paretopress/paretopress/evalworker/score"
+	questions "github.com/paretopress/paretopress/evalworker/task"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobs"
+)
+
+// CompleteScoring checks what is to be scored, and downloads its models. With shorten, windows
+// become no longer than the model's context.
+func (rs *Resolver) CompleteScoring(ctx context.Context, in *score.Input, shorten bool) (err error) {
+	switch {
+	case in.Text == "" && in.Task == "" && in.Model != jobs.Builtin && in.Teacher != jobs.Builtin && !in.HasText():
+		return fault.Usage("--text, --task: neither is given")
+	case in.Part != jobs.PartAll && in.Part != jobs.PartHeldOut:
+		return fault.BadSetting("part", "%q is neither %s nor %s", in.Part, jobs.PartAll, jobs.PartHeldOut)
+	case in.MaxWindows < 0:
+		return fault.BadSetting("max-seqs", "%d is negative", in.MaxWindows)
+	}
+	if err := cmp.Or(CheckEvaluator(in.Evaluator), CheckScoring(*in)); err != nil {
+		return err
+	}
+	for _, ref := range []*string{&in.Model, &in.Teacher} {
+		if _, *ref, err = rs.FetchModel(ctx, *ref); err != nil {
+			return err
+		}
+	}
+	if shorten {
+		in.SeqLen, err = rs.Within(ctx, in.Model, in.SeqLen)
+	}
+	return err
+}
+
+// CheckScoring returns an error for the first invalid one of the settings that eval and export
+// share: Text, Task, Config, Bank, Numerics and SeqLen.
+func CheckScoring(in score.Input) error {
+	switch {
+	case in.SeqLen < 2:
+		return fault.BadSetting("seq-len", "%d, want at least 2 tokens", in.SeqLen)
+	case in.Numerics != jobs.NumericsExact && in.Numerics != jobs.NumericsFast:
+		return fault.BadSetting("numerics", "%q is neither exact nor fast", in.Numerics)
+	case in.Bank != "" && in.Config == "":
+		return fault.Usage("--bank needs --config")
+	}
+	if err := absolutePaths(pathSetting{"text", &in.Text, true}); err != nil {
+		return err
+	}
+	if _, err := os.Stat(in.Task); in.Task != "" && !questions.IsBuiltin(in.Task) && err != nil {
+		return fault.BadSetting("task", "%w", err)
+	}
+	if _, err := os.Stat(in.Config); in.Config != "" && err != nil {
+		return fault.BadSetting("config", "%w", err)
+	}
+	return nil
+}

@@ -1,0 +1,281 @@
+package summary
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/evalworker/forecast"
+	"github.com/paretopress/paretopress/evalworker/price"
+	"github.com/paretopress/paretopress/evalworker/training"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/ui"
+	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/search"
+	"github.com/paretopress/paretopress/space"
+)
+
+// dryRunAhead prints the job and what it will take on a model that is not downloaded yet.
+func (pr *Printer) dryRunAhead(p resolve.RunPlan, beside BesideJob) error {
+	u := pr.Resolver.Ahead
+	o := pr.Resolver.Outlook(p.Job, u.Config)
+	on, unfit := resolve.FitsAhead(p.Job, u.Config, u.Bytes), ""
+	if err := pr.Resolver.CheckAhead(p.Job, u, o); err != nil {
+		unfit = err.Error()
+	}
+	if on.Pointless != nil && !p.Force {
+		unfit = on.Pointless.Error()
+	}
+	if pr.JSON {
+		f := forecast.Forecast{Text: o.Text, Levels: o.Levels, Disk: o.Inputs + o.Files, DiskMost: o.Inputs + o.Files}
+		return pr.PrintJSON(struct {
+			Run      string   `json:"run"`
+			Folder   string   `json:"folder"`
+			Job      jobs.Run `json:"job"`
+			Cost     runCost  `json:"cost"`
+			Download int64    `json:"download_bytes"`
+			Memory   int64    `json:"memory_bytes"`
+			Notes    []string `json:"notes,omitempty"`
+			Unfit    string   `json:"unfit,omitempty"` // why the run would stop before the download
+			BesideJob
+		}{p.ID, p.Folder, p.Job, runCost{
+			Units: len(u.Config.Matrices()), BankBytes: f.Disk, SearchTokens: p.Job.Budget, SearchMACs: searchMACs(p.Job, u.Config), Forecast: f, Seconds: resolve.SecondsOf(f),
+		}, u.Bytes, o.Memory, on.Remarks, unfit, beside})
+	}
+	b, err := yaml.Marshal(p.Job)
+	if err != nil {
+		return err
+	}
+	pr.Printf("# run %s in %s\n%s", p.ID, p.Folder, string(b)+beside.lines())
+	pr.printRemarks(on)
+	pr.Printf("# ahead   %s to download; then %s\n", ui.Megabytes(u.Bytes), resolve.OutlookText(o))
+	if note := resolve.TextNote(o.Text); note != "" {
+		pr.Printf("# note    %s\n", note)
+	}
+	if unfit != "" {
+		pr.Printf("# unfit   %s\n", unfit)
+	}
+	pr.Printf("# note    estimated from the shapes of the model; once its weights are here, the run measures how long it takes\n")
+	return nil
+}
+
+// measuredParameters is the size of the largest model that a dry run reads and times. Beyond it
+// that takes more than some seconds, and the shapes say as much.
+const measuredParameters = 500e6
+
+// DryRun prints the job and its cost.
+func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJob) error {
+	var ck *model.Checkpoint
+	var err error
+	if pr.Resolver.Ahead == nil {
+		ck, err = pr.Resolver.OpenAny(ctx, p.Job.Model)
+	}
+	if pr.Resolver.Ahead != nil { // also of a run that has begun, whose model has left the cache
+		return pr.dryRunAhead(p, beside)
+	}
+	if err != nil {
+		return err
+	}
+	if err := pr.Resolver.CheckLlama(ck); err != nil {
+		return err
+	}
+	var on resolve.SizeCheck
+	if !p.Exists {
+		on = resolve.CheckSizes(p.Job, ck, p.Space)
+	} else if p.Space, _, err = space.Of(ck, p.Job); err != nil {
+		return err
+	}
+	cost, err := estimate(p.Job, ck, p.Space)
+	if err != nil {
+		return err
+	}
+	var shapes forecast.Outlook
+	if c := ck.Config(); c.Parameters() > measuredParameters && evaluator.InEngine(c) && p.Job.Evaluator != jobs.EvaluatorLlama {
+		shapes = pr.Resolver.Outlook(p.Job, c)
+	}
+	if shapes.Levels > 0 {
+		cost.Forecast = shapes.Forecast(p.Job, p.Space)
+		on.Note("note    estimated from the shapes of the model, with %s of memory, as if no other size had been made; the run itself begins by measuring", ui.Megabytes(shapes.Memory))
+	} else if cost.Forecast, err = pr.Resolver.Forecast(ctx, p.Job); err != nil {
+		return err
+	}
+	cost.BankBytes, cost.Seconds = cost.Forecast.Disk, resolve.SecondsOf(cost.Forecast)
+	unfit := ""
+	if err := resolve.CheckDisks(p.Job.Bank, cost.BankBytes, p.Folder, on.Files); err != nil {
+		unfit = err.Error()
+	}
+	if on.Pointless != nil && !p.Force {
+		unfit = on.Pointless.Error()
+	}
+	if note := resolve.TimeNote(p.Job.Time, cost.Forecast); note != "" {
+		on.Note("note    %s", note)
+	}
+	pr.Resolver.SayTemplate(p.Job, ck)
+	pr.Resolver.SayImportance(p.Job, ck)
+	if pr.JSON {
+		return pr.PrintJSON(struct {
+			Run    string   `json:"run"`
+			Folder string   `json:"folder"`
+			Job    jobs.Run `json:"job"`
+			Cost   runCost  `json:"cost"`
+			Notes  []string `json:"notes,omitempty"`
+			Unfit  string   `json:"unfit,omitempty"` // why the run would stop before any work
+			BesideJob
+		}{p.ID, p.Folder, p.Job, cost, on.Remarks, unfit, beside})
+	}
+	b, err := yaml.Marshal(p.Job)
+	if err != nil {
+		return err
+	}
+	pr.Printf("# run %s in %s\n%s", p.ID, p.Folder, string(b)+beside.lines())
+	pr.printRemarks(on)
+	if unfit != "" {
+		pr.Printf("# stops   %s\n", unfit)
+	}
+	pr.Printf("# levels  %d of %d units\n", cost.Levels, cost.Units)
+	pr.Printf("# disk    %s\n", resolve.DiskText(cost.Forecast))
+	pr.sayRooms(p.Job, ck)
+	if p.Job.Budget < jobs.NoBudget { // otherwise --time ends it
+		pr.Printf("# search  %s tokens of candidates, about %.3g multiply-adds\n", ui.Count(cost.SearchTokens), cost.SearchMACs)
+	}
+	pr.Printf("# expect  %s, on this machine\n", resolve.ForecastText(cost.Forecast, p.Quick || !evaluator.InEngine(ck.Config()))) // which has no steps
+	if note := resolve.TextNote(cost.Forecast.Text); note != "" {
+		pr.Printf("# note    %s\n", note)
+	}
+	if p.Job.Heal != "" {
+		point, others := p.Job.HealTokens()
+		pr.Printf("# heal    %s tokens forward and backward for each point", ui.Count(point))
+		if others > 0 {
+			pr.Printf(", and up to %s to choose it among %d mixes", ui.Count(others), jobs.HealMixes)
+		}
+		pr.Printf("\n")
+	}
+	return nil
+}
+
+// BesideJob is what a submission says beside its job. A dry run prints it, so that its output is
+// one.
+type BesideJob struct {
+	Quick  bool    `json:"quick,omitempty" yaml:"quick,omitempty"`
+	Team   string  `json:"team,omitempty" yaml:"team,omitempty"`
+	Weight float32 `json:"weight,omitempty" yaml:"weight,omitempty"`
+}
+
+// lines returns it as lines of a job's file.
+func (b BesideJob) lines() string {
+	data, err := yaml.Marshal(b)
+	if err != nil || b == (BesideJob{}) {
+		return ""
+	}
+	return string(data)
+}
+
+// printRemarks prints remarks as comments of a job.
+func (pr *Printer) printRemarks(on resolve.SizeCheck) {
+	for _, remark := range on.Remarks {
+		pr.Printf("# %s\n", remark)
+	}
+}
+
+// sayRooms prints what caches leave to the weights of a job with a budget of memory.
+func (pr *Printer) sayRooms(job jobs.Run, ck *model.Checkpoint) {
+	memory, err := search.ParseSize(job.Memory)
+	if job.Memory == "" || err != nil || job.Deployable == jobs.DeployableVLLM {
+		return
+	}
+	var rooms []string
+	c := jobs.Cache{Context: job.ContextTokens(ck.Config().MaxPositions), Batch: 128} // the smallest that a run chooses
+	for _, t := range []string{"f16", "q8_0", "q4_0"} {
+		c.Keys, c.Values = t, t
+		if m, err := price.MemoryAt(ck, &c); err == nil && m.Total()-m.Weights < memory {
+			rooms = append(rooms, fmt.Sprintf("%s beside a cache in %s", ui.Megabytes(memory-m.Total()+m.Weights), t))
+		}
+	}
+	if len(rooms) > 0 {
+		pr.Printf("# memory  at %d tokens of context, weights have up to %s\n", c.Context, strings.Join(rooms, ", "))
+	}
+}
+
+// DryRunTraining prints the job of a training and the weights that it will train.
+func (pr *Printer) DryRunTraining(ctx context.Context, p resolve.TrainingPlan) error {
+	plan, err := training.NewPlan(ctx, p.Job, pr.Resolver.Hub())
+	if err != nil {
+		return err
+	}
+	if pr.JSON {
+		return pr.PrintJSON(struct {
+			Training string        `json:"training"`
+			Folder   string        `json:"folder"`
+			Job      jobs.Training `json:"job"`
+			Plan     training.Plan `json:"plan"`
+		}{p.ID, p.Folder, p.Job, plan})
+	}
+	b, err := yaml.Marshal(p.Job)
+	if err != nil {
+		return err
+	}
+	pr.Printf("# training %s in %s\n%s", p.ID, p.Folder, b)
+	pr.Printf("# trains  %s weights of %d matrices, %s, learning rate %.3g\n", ui.Count(plan.Trainable), plan.Targets, plan.Method, plan.LearningRate)
+	pr.Printf("# learns  %d steps, %s tokens forward and backward, from %d examples", plan.Steps, ui.Count(plan.Tokens), plan.Examples)
+	if plan.Cut > 0 || plan.Left > 0 {
+		pr.Printf(", %d of them cut, %d others left out", plan.Cut, plan.Left)
+	}
+	pr.Printf("; %d held out\n", plan.HeldOut)
+	if plan.Note != "" {
+		pr.Printf("# note    %s\n", plan.Note)
+	}
+	where := "merged into"
+	if plan.Beside > 0 {
+		where = ui.Megabytes(plan.Beside) + " of it beside"
+	}
+	pr.Printf("# delta   %s, %s the model of %s\n", ui.Megabytes(plan.DeltaBytes), where, ui.Megabytes(plan.Bytes))
+	if plan.Regrow > 0 {
+		pr.Printf("# size    %s weights that were pruned may come back, within %s\n", ui.Count(plan.Regrow), p.Job.Size)
+	}
+	return nil
+}
+
+// runCost is the estimated cost of a run.
+type runCost struct {
+	Units        int     `json:"units"`
+	Levels       int     `json:"levels"`        // of all units, as far as a bank must hold them
+	BankBytes    int64   `json:"bank_bytes"`    // that are stored for the first answer, by the forecast
+	SearchTokens int64   `json:"search_tokens"` // on which candidates are evaluated
+	SearchMACs   float64 `json:"search_macs"`   // multiply-adds for these tokens, with the dense head for the KL
+
+	Forecast forecast.Forecast       `json:"forecast"` // durations in nanoseconds, on this machine
+	Seconds  resolve.ForecastSeconds `json:"seconds"`  // the same durations
+}
+
+// estimate returns the cost of a job on a model.
+func estimate(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (runCost, error) {
+	cost := runCost{SearchTokens: job.Budget}
+	cost.Units = len(searched.Units)
+	parsed, err := space.Levels(searched)
+	if err != nil {
+		return cost, err
+	}
+	for i, u := range searched.Units {
+		for _, l := range parsed[i] {
+			if space.FromBank(job, l) {
+				cost.Levels += len(u.Parts())
+			}
+		}
+	}
+	cost.SearchMACs = searchMACs(job, ck.Config())
+	return cost, nil
+}
+
+// searchMACs returns the multiply-adds for the tokens of a search.
+func searchMACs(job jobs.Run, c model.Config) float64 {
+	var weights int64
+	for _, m := range c.Modules() {
+		weights += int64(m.Rows) * int64(m.Cols)
+	}
+	head := int64(c.Vocab) * int64(c.Hidden)
+	return float64(job.Budget) * float64(weights+2*head)
+}

@@ -1,0 +1,399 @@
+package summary
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/paretopress/paretopress/evalworker/check"
+	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/evalworker/results"
+	"github.com/paretopress/paretopress/evalworker/writer"
+	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/launch"
+	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/start"
+	"github.com/paretopress/paretopress/internal/ui"
+	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/objective"
+	"github.com/paretopress/paretopress/report"
+	"github.com/paretopress/paretopress/search"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// endOf returns why the search of a run ended.
+func endOf(job jobs.Run, front front.Front) string {
+	switch {
+	case front.Ended != "":
+		return front.Ended
+	case job.Budget >= jobs.NoBudget: // a front of an earlier version, which did not say so
+		return payload.EndedTime
+	}
+	return payload.EndedBudget
+}
+
+// furtherSearch returns the flags that let the search of a run go on, which depend on what ended
+// it. ok is false if it has nothing left to find.
+func furtherSearch(job jobs.Run, front front.Front) (flags string, ok bool) {
+	switch endOf(job, front) {
+	case payload.EndedBudget:
+		return fmt.Sprintf(" --budget %d", 2*max(job.Budget, front.Tokens)), true
+	case payload.EndedTime:
+		return fmt.Sprintf(" --time %v", job.Time), true // as long again
+	case payload.EndedStopped:
+		return "", true
+	case payload.EndedPrices: // more time buys more text to refine on
+		return fmt.Sprintf(" --time %v", max(time.Hour, 4*job.Time)), true
+	}
+	return "", false
+}
+
+// runReport is the result of run with --json.
+type runReport struct {
+	Run     string   `json:"run"`
+	Folder  string   `json:"folder"`
+	Front   string   `json:"front"`
+	Tokens  int64    `json:"tokens"`
+	Seconds float64  `json:"seconds"`
+	UI      string   `json:"ui,omitempty"`
+	File    string   `json:"file,omitempty"`  // for llama.cpp, of the size that was asked for
+	Files   []string `json:"files,omitempty"` // the same for several sizes
+	Start   string   `json:"start,omitempty"` // command that runs the last file as its figures assume
+	Notes   []string `json:"notes,omitempty"` // what a user must know of the files
+	// Answers are the models that the run ends with, with the file of each, and others that the
+	// search chose.
+	Answers []answerReport `json:"answers,omitempty"`
+}
+
+// answerReport is an answer of a run, with its scores on held-out text.
+type answerReport struct {
+	ID    string   `json:"id"`
+	File  string   `json:"file,omitempty"`
+	Bytes int64    `json:"bytes"` // of the weights
+	KL    *float64 `json:"kl,omitempty"`
+	KLErr *float64 `json:"kl_stderr,omitempty"`
+	NLL   *float64 `json:"nll,omitempty"`
+	Speed float64  `json:"tokens_per_s,omitempty"` // the forecast for the job's device
+	// Measured is the speed of the file, if the run has timed it.
+	Measured *report.Timing `json:"measured,omitempty"`
+	Adapter  string         `json:"adapter,omitempty"` // that the scores are with
+	Trial    *writer.Trial  `json:"trial,omitempty"`   // of the file in llama.cpp
+	// Refined says on how much text the answer was refined, and what that gained; absent: it was
+	// not.
+	Refined *front.Refined `json:"refined,omitempty"`
+}
+
+// answersOf lists the answers of the front of a run.
+func answersOf(p resolve.RunPlan, front front.Front) (all []answerReport) {
+	timings, _ := results.ReadTimings(p.Folder) // without them there is the forecast
+	for _, m := range front.Answers() {
+		a := answerReport{ID: m.ID, Bytes: m.Bytes, Refined: m.Refined}
+		if m.Decode > 0 {
+			a.Speed = 1e9 / float64(m.Decode)
+		}
+		if t, ok := timings[m.ID]; ok {
+			a.Measured = &t
+		}
+		if h := m.HeldOut; h != nil {
+			a.KL, a.KLErr, a.NLL = &h.KL.Value, &h.KL.Error, &h.NLL.Value
+		}
+		for _, f := range front.Files {
+			if f.ID == m.ID {
+				a.File, a.Adapter, a.Trial = f.Path, p.Starts(front, f).Adapter, p.Trial(f)
+			}
+		}
+		all = append(all, a)
+	}
+	return all
+}
+
+// SayNotes says what a user must know of the files of a run, for whoever reads the log of a script
+// or of publish, and returns it.
+func (pr *Printer) SayNotes(p resolve.RunPlan, f front.Front) []string {
+	notes := p.Warnings(f)
+	for _, note := range notes {
+		pr.Say("note    %s", note)
+	}
+	return notes
+}
+
+// reportOf returns the result of a run for --json. A job of one size has its file as such.
+func (pr *Printer) reportOf(p resolve.RunPlan, f front.Front) runReport {
+	r := runReport{Run: p.ID, Folder: p.Folder, Front: filepath.Join(p.Folder, jobdir.Front), Tokens: f.Tokens, Answers: answersOf(p, f), Notes: pr.SayNotes(p, f)}
+	for _, file := range f.Files {
+		r.Files, r.Start = append(r.Files, file.Path), p.Starts(f, file).Server(p.Job.Deployable)
+	}
+	if (p.Job.Target != "" || p.Job.Memory != "") && len(r.Files) == 1 {
+		r.File, r.Files = r.Files[0], nil
+	}
+	return r
+}
+
+// PrintResult prints the front of a finished run and suggests commands. b may be nil.
+func (pr *Printer) PrintResult(ctx context.Context, p resolve.RunPlan, b *launch.Backend, took time.Duration) error {
+	front, err := catalog.ReadResult(p.Folder)
+	if err != nil {
+		return err
+	}
+	page := pr.lastingURL(b, p.ID)
+	if pr.JSON {
+		r := pr.reportOf(p, front)
+		r.Seconds, r.UI = took.Seconds(), page
+		return pr.PrintJSON(r)
+	}
+	if len(front.Files) > 0 && !pr.Verbose {
+		pr.printEnd(p, front)
+		pr.Printf("report  %s  # or here: paretopress front %s%s\n", results.ReportPath(p.Folder), p.ID, pr.Catalog.DataFlag())
+		return nil
+	}
+	pr.PrintFront(front)
+	pr.Printf("\nrun     %s: %d candidates, %s tokens", p.ID, front.Candidates, ui.Count(front.Tokens))
+	if took > 0 {
+		pr.Printf(", %s", ui.ShortDuration(took))
+	}
+	pr.Printf("; %s", endOf(p.Job, front))
+	pr.Printf("\nfolder  %s\nreport  %s\n", p.Folder, results.ReportPath(p.Folder))
+	for _, f := range front.Files {
+		pr.Printf("file    %s  %s\n", f.Path, f.ID)
+		pr.PrintTrial(p.Trial(f))
+	}
+	pr.printNotes(p.Notes())
+	pr.printURL(b, page)
+	pr.printNext(p, front)
+	if n := len(front.Files); n > 0 {
+		pr.Printf("\n%s\n", p.Starts(front, front.Files[n-1]).Server(p.Job.Deployable))
+	}
+	return nil
+}
+
+// lastingURL returns the URL of a run's page in the UI after this command has ended, or "" if there
+// is none. b may be nil.
+func (pr *Printer) lastingURL(b *launch.Backend, id string) string {
+	switch {
+	case b == nil || pr.JSON && b.Embedded(): // programs take it for one that answers
+		return ""
+	case b.Embedded(): // this server is about to stop; the next one listens on the default port
+		return launch.RunURL(fmt.Sprintf("http://127.0.0.1:%d", DefaultUIPort), b.Namespace, id)
+	}
+	return b.RunURL(id)
+}
+
+// printURL prints the URL of a run's page in the UI, if it has one.
+func (pr *Printer) printURL(b *launch.Backend, page string) {
+	switch {
+	case page == "":
+	case b.Embedded():
+		pr.Printf("ui      %s while paretopress server%s runs\n", page, pr.Catalog.DataFlag())
+	default:
+		pr.Printf("ui      %s\n", page)
+	}
+}
+
+// printNext suggests commands.
+func (pr *Printer) printNext(p resolve.RunPlan, front front.Front) {
+	pr.Printf("\nnext\n  paretopress front %s%s --json\n", p.ID, pr.Catalog.DataFlag())
+	if _, ok := front.Best(); ok { // repeats the numbers above
+		pr.Printf("  paretopress eval %s best%s\n", p.ID, pr.Catalog.DataFlag())
+	}
+	if n, err := results.LeftOut(p.Folder); err == nil && n > 0 {
+		pr.Printf("  paretopress report %s%s  # measures %d more baselines\n", p.ID, pr.Catalog.DataFlag(), n)
+	}
+	if more, ok := furtherSearch(p.Job, front); ok {
+		pr.Printf("  paretopress run --resume --out %s%s%s\n", jobs.ShellWord(p.Folder), more, pr.Catalog.DataFlag())
+	}
+	pr.Printf("  paretopress server%s\n", pr.Catalog.DataFlag())
+}
+
+// QuickResult prints the first files of a run that has not searched yet. It reports whether there
+// are any.
+func (pr *Printer) QuickResult(p resolve.RunPlan) bool {
+	front, err := catalog.ReadResult(p.Folder)
+	if err != nil || !catalog.HasFirstFiles(p.Folder) {
+		return false
+	}
+	if pr.JSON {
+		return pr.PrintJSON(pr.reportOf(p, front)) == nil
+	}
+	pr.printEnd(p, front)
+	if largest(front, p.Job) && !p.Job.OnDevice() { // where a smaller mix may be a faster one
+		pr.Printf("note    a larger mix of --types would gain next to nothing, so a search would find nothing better\n")
+	} else {
+		pr.Printf("more    paretopress run --resume --out %s%s  # measures it and goes on to a better one\n", jobs.ShellWord(p.Folder), pr.Catalog.DataFlag())
+	}
+	if pr.Verbose {
+		pr.PrintShares(front)
+	}
+	return true
+}
+
+// largest reports whether the only file of a run is the largest mix: prices pick no smaller one
+// that leaves much room.
+func largest(f front.Front, job jobs.Run) bool {
+	files := job.Files()
+	if len(files) != 1 || len(f.Files) != 1 {
+		return false
+	}
+	room, err := search.ParseSize(files[0].Size)
+	if f.Shares != nil {
+		room, err = f.Shares.WeightsBytes, nil
+	}
+	p, missing := f.Lookup(f.Files[0].ID)
+	return err == nil && missing == nil && p.Bytes < room-room/20
+}
+
+// printEnd prints what a user needs of a run with files, whose paths are absolute: each file, how close
+// it is to the original, and the commands that start the last one.
+func (pr *Printer) printEnd(p resolve.RunPlan, f front.Front) {
+	checks, _ := results.ReadChecks(p.Folder) // without them, the lines say how to get them
+	for _, file := range f.Files {
+		m, err := f.Lookup(file.ID)
+		if err != nil {
+			continue
+		}
+		pr.printFile(file.Path, m.Bytes, p.Starts(f, file).Adapter)
+		if p.Job.Heal != "" && m.Delta == "" {
+			pr.Printf("warning the file is not fine-tuned: healing has not made it better; if it diverged, a smaller --heal-learning-rate may help\n")
+		}
+		var says []string
+		if m.HeldOut != nil {
+			says = append(says, fmt.Sprintf("%s (KL %s)", objective.Closeness(m.HeldOut.KL.Value), ui.Small(m.HeldOut.KL.Value)))
+		}
+		c, checked := checks[file.ID]
+		if at := slices.IndexFunc(c.Lines, func(line [2]string) bool { return line[0] == check.LabelKL }); at >= 0 && m.HeldOut == nil {
+			says = append(says, "KL "+c.Lines[at][1])
+		}
+		if m.HeldOut != nil && strings.HasPrefix(c.Verdict, "is ") { // a second word on how close it is
+			says = append(says, "on the text of the check it "+c.Verdict)
+		} else if checked {
+			says = append(says, "it "+c.Verdict)
+		}
+		pr.Printf("quality %s\n", cmp.Or(strings.Join(says, "; "), fmt.Sprintf("not measured yet: paretopress check %s%s", p.ID, pr.Catalog.DataFlag())))
+		if m.Refined != nil {
+			pr.Printf("        %v\n", m.Refined)
+		}
+		for _, line := range c.Lines {
+			if !c.Passed && line[0] == check.LabelProblem {
+				pr.Printf("problem %s\n", line[1])
+			}
+		}
+		pr.PrintTrial(p.Trial(file))
+		pr.printSpeed(p, f, file, m.Compressed)
+	}
+	pr.printNotes(p.Notes())
+	var m start.Model // the commands are those of the last file
+	modelfile := ""
+	for _, file := range f.Files {
+		if m = p.Starts(f, file); p.Job.Deployable != jobs.DeployableGGUF || m.Rotated {
+			continue
+		}
+		var err error
+		if modelfile, err = writeModelfile(m); err != nil {
+			pr.Say("warning there is no Modelfile for Ollama: %s", ui.OneLine(err))
+		}
+	}
+	lines := m.All(p.Job.Deployable, modelfile)
+	for i, command := range lines.Commands {
+		pr.Printf("%-8s%s\n", []string{"start", ""}[min(i, 1)], command)
+	}
+	pr.printNotes(lines.Notes)
+}
+
+// printFile prints the line of a file. With an adapter, both have the sizes that they have on disk.
+func (pr *Printer) printFile(path string, bytes int64, adapter string) {
+	file, err := os.Stat(path)
+	beside, noAdapter := os.Stat(adapter)
+	if err != nil || noAdapter != nil || file.IsDir() {
+		pr.Printf("file    %s  %s\n", path, ui.Megabytes(bytes))
+		return
+	}
+	pr.Printf("file    %s  %s\nadapter %s  %s\n", path, ui.Megabytes(file.Size()), adapter, ui.Megabytes(beside.Size()))
+}
+
+func (pr *Printer) printNotes(notes []string) {
+	for _, note := range notes {
+		pr.Printf("note    %s\n", note)
+	}
+}
+
+// PrintTrial says how a file did in llama.cpp, if that is known.
+func (pr *Printer) PrintTrial(t *writer.Trial) {
+	switch {
+	case t == nil:
+	case t.Alarming():
+		pr.Printf("warning the file %s\n", t)
+	default:
+		pr.Printf("runtime %s\n", t)
+	}
+}
+
+// writeModelfile writes the Modelfile of a GGUF file beside it, and returns its path.
+func writeModelfile(m start.Model) (string, error) {
+	path := start.ModelfileOf(m.Path)
+	if ck, err := model.OpenAny(m.Path); err == nil { // without the file, Ollama has no use for settings
+		g, _ := ck.Generation()
+		m.Sampling = g.Sampling
+		_ = ck.Close() // opened for reading only
+	}
+	old, err := os.ReadFile(path)
+	text, ours := m.ModelfileOver(string(old))
+	switch {
+	case string(old) == text:
+		return path, nil
+	case err == nil && !ours:
+		return "", fmt.Errorf("%s is not one that a run wrote", path)
+	}
+	if err := durable.Write(path, []byte(text)); err != nil {
+		return "", err
+	}
+	return path, nil
+}
+
+// speedSlack is the share of --speed below which a file counts as too slow. Measurements of one
+// file on a quiet machine differ by less.
+const speedSlack = 0.9
+
+// printSpeed prints how fast a file of a run generates tokens, as far as that is known.
+func (pr *Printer) printSpeed(p resolve.RunPlan, f front.Front, file front.File, m front.Compressed) {
+	timings, _ := results.ReadTimings(p.Folder) // without them there is the forecast
+	timed, measured := timings[file.ID]
+	job, text := p.Job, ""
+	if measured {
+		text = ui.Rate(int64(1e9/timed.Speed)) + " measured " + timed.Where()
+	}
+	if job.OnDevice() {
+		if measured {
+			text += ", "
+		}
+		text += ui.Rate(m.Decode) + " by the forecast"
+		if f.Shares != nil {
+			text += " when half of the context is full"
+		}
+		text += " (" + f.OtherSpeeds(m.Bytes) + ")"
+	}
+	if file.Split != "" {
+		text += ", with " + file.Split
+	}
+	if text != "" {
+		pr.Printf("speed   %s\n", text)
+	}
+	if file.SpeedCost >= 1.01 {
+		pr.Printf("cost    without --speed the best file that fits would have about %.0f %% less KL\n", 100*(1-1/file.SpeedCost))
+	}
+	if least := speedSlack * job.Speed; 1e9/float64(m.Decode) < least || measured && !timed.Busy && timed.Speed < least {
+		pr.Printf("warning that is less than --speed %v; ask for more, or time the types again: %s\n", job.Speed, "paretopress bench --types --model "+jobs.ShellWord(job.Model))
+	}
+}
+
+// Default ports of the server command, the same as in Temporal's development server.
+const (
+	DefaultPort   = 7233
+	DefaultUIPort = 8233
+)

@@ -1,0 +1,166 @@
+package summary
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/launch"
+	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/ui"
+)
+
+// subnetsCost is the estimated cost of a step of a search for subnetworks.
+type subnetsCost struct {
+	Step          string        `json:"step"`
+	Does          string        `json:"does"`
+	SearchTokens  int64         `json:"search_tokens,omitempty"`  // on which candidates are evaluated, at most
+	TrainedTokens int64         `json:"trained_tokens,omitempty"` // run forward and backward
+	Takes         time.Duration `json:"takes,omitempty"`          // in nanoseconds, on this machine, at most
+}
+
+// trainingPasses is how many times the forward pass of a token a step of a training takes for it.
+const trainingPasses = 4
+
+// subnetsCosts estimates the steps of a search for subnetworks, each on the whole model.
+func (pr *Printer) subnetsCosts(ctx context.Context, p resolve.SubnetsPlan) ([]subnetsCost, error) {
+	var costs []subnetsCost
+	var forward float64 // time of a token
+	for i, step := range p.Job.Plan(p.Folder) {
+		c := subnetsCost{Step: step.Name, Does: step.Does}
+		if step.Training != nil {
+			c.TrainedTokens = step.Training.Tokens()
+		}
+		if step.Run != nil {
+			job := *step.Run // its model does not exist yet, but is no larger than this one
+			job.Model, job.Teacher, job.Text = p.Job.Model, "", p.Job.Text
+			f, err := pr.Resolver.Forecast(ctx, job)
+			if err != nil {
+				return nil, err
+			}
+			c.SearchTokens, c.Takes = job.Budget, f.Levels+f.Search+f.HeldOut
+			forward = float64(f.Search) / float64(job.Budget)
+			if job.Heal != "" {
+				point, others := job.HealTokens()
+				c.TrainedTokens = point + others
+			}
+			if i == 1 { // the first one needs the text
+				c.Takes += f.Text
+			}
+		}
+		c.Takes += time.Duration(trainingPasses * forward * float64(c.TrainedTokens))
+		costs = append(costs, c)
+	}
+	return costs, nil
+}
+
+// DryRunSubnets prints the job of a search for subnetworks and what its steps take.
+func (pr *Printer) DryRunSubnets(ctx context.Context, p resolve.SubnetsPlan) error {
+	if err := pr.Resolver.CheckSubnets(ctx, p); err != nil {
+		return err
+	}
+	costs, err := pr.subnetsCosts(ctx, p)
+	if err != nil {
+		return err
+	}
+	if pr.JSON {
+		return pr.PrintJSON(struct {
+			Run    string        `json:"run"`
+			Folder string        `json:"folder"`
+			Job    jobs.Subnets  `json:"job"`
+			Steps  []subnetsCost `json:"steps"`
+		}{p.ID, p.Folder, p.Job, costs})
+	}
+	b, err := yaml.Marshal(p.Job)
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf("# search %s in %s\n%s", p.ID, p.Folder, b)
+	all := time.Duration(0)
+	for _, c := range costs {
+		text += fmt.Sprintf("# %-11s %s", c.Step, c.Does)
+		if c.SearchTokens > 0 {
+			text += fmt.Sprintf(", %s tokens of candidates", ui.Count(c.SearchTokens))
+		}
+		if c.TrainedTokens > 0 {
+			text += fmt.Sprintf(", %s tokens forward and backward", ui.Count(c.TrainedTokens))
+		}
+		text += "\n"
+		all += c.Takes
+	}
+	_, err = fmt.Fprintf(pr.Stdout, "%s# takes       up to %s on this machine\n", text, ui.About(all))
+	return err
+}
+
+// subnetsReport is the result of nas with --json.
+type subnetsReport struct {
+	Run         string  `json:"run"`
+	Folder      string  `json:"folder"`
+	Front       string  `json:"front"`       // of the last search
+	Subnetworks string  `json:"subnetworks"` // front of the subnetworks, before quantization
+	Tokens      int64   `json:"tokens"`      // that all searches evaluated candidates on
+	Seconds     float64 `json:"seconds"`
+	UI          string  `json:"ui,omitempty"`
+}
+
+// PrintSubnets prints the fronts of a search for subnetworks and suggests commands. b may be nil.
+func (pr *Printer) PrintSubnets(p resolve.SubnetsPlan, b *launch.Backend, took time.Duration) error {
+	r := subnetsReport{Run: p.ID, Folder: p.Folder, Seconds: took.Seconds(), UI: pr.lastingURL(b, p.ID)}
+	last, best := "", "" // folder of the last search, and what to export from it
+	for _, step := range p.Job.Plan(p.Folder) {
+		if step.Run == nil {
+			continue
+		}
+		front, err := front.Read(step.Path)
+		if errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		last, best, r.Front = step.Path, "best", filepath.Join(step.Path, jobdir.Front)
+		if len(front.Healed) > 0 {
+			best += "-healed"
+		}
+		r.Tokens += front.Tokens
+		if step.Name == jobdir.StepSearch {
+			r.Subnetworks = r.Front
+		}
+		if !pr.JSON && step.Name != jobdir.StepFirst {
+			catalog.Absolute(&front, step.Path)
+			pr.Printf("%s: %s\n", step.Name, step.Does)
+			pr.PrintFront(front)
+			pr.Printf("\n")
+		}
+	}
+	if pr.JSON {
+		return pr.PrintJSON(r)
+	}
+	pr.Printf("search  %s: %s tokens", p.ID, ui.Count(r.Tokens))
+	if took > 0 {
+		pr.Printf(", %s", ui.ShortDuration(took))
+	}
+	pr.Printf("\nfolder  %s\n", p.Folder)
+	pr.printURL(b, r.UI)
+	pr.Printf("\nnext\n")
+	left, err := catalog.StepLeft(p.Folder, p.Job)
+	if err != nil {
+		return err
+	}
+	if left != "" {
+		pr.Printf("  paretopress nas --resume --out %s%s\n", jobs.ShellWord(p.Folder), pr.Catalog.DataFlag())
+	}
+	if last != "" {
+		pr.Printf("  paretopress front %s --json\n  paretopress export %s %s --out %s\n", jobs.ShellWord(last), jobs.ShellWord(last), best, jobs.ShellWord(filepath.Join(p.Folder, "small.gguf")))
+	}
+	return nil
+}

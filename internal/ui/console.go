@@ -1,0 +1,109 @@
+package ui
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"regexp"
+	"strings"
+
+	"go.temporal.io/api/serviceerror"
+	"golang.org/x/term"
+
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// Console is the streams and the environment of a command, or of a call of the library.
+type Console struct {
+	Stdout, Stderr io.Writer // for results; for messages and progress
+	Getenv         func(string) string
+	Terminal       bool         // Stderr may be drawn on
+	JSON           bool         // results are printed as JSON
+	Log            *slog.Logger // takes the messages in place of Stderr; may be nil
+	// Watch is told of all progress, from any goroutine; may be nil.
+	Watch func(step string, now payload.Progress)
+}
+
+// ErrInterrupted ends a command that the user stopped. Nothing more is printed for it.
+var ErrInterrupted = errors.New("interrupted")
+
+// IsCanceled reports whether err is the end of a context, also where a call of the Temporal server
+// reports it: such errors do not wrap [context.Canceled].
+func IsCanceled(err error) bool {
+	var call *serviceerror.Canceled
+	return errors.Is(err, context.Canceled) || errors.As(err, &call)
+}
+
+// Say prints a message on standard error.
+func (con *Console) Say(format string, args ...any) {
+	if con.Log != nil {
+		con.Log.Info(strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " "))
+		return
+	}
+	_, _ = fmt.Fprintf(con.Stderr, format+"\n", args...)
+}
+
+// PrintJSON prints v as the only result of a command.
+func (con *Console) PrintJSON(v any) error {
+	b, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return err
+	}
+	_, err = con.Stdout.Write(append(b, '\n'))
+	return err
+}
+
+// OneLine returns the error's text without line breaks.
+func OneLine(err error) string {
+	text := strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), "\n", "; ")), " ")
+	return packageName.ReplaceAllString(text, "$1")
+}
+
+// packageName matches the packages that errors begin with, which say nothing to users.
+var packageName = regexp.MustCompile(`(^|: )(?:(?:evalworker|builder|speed|writer|space|workflows|devserver|search|export|bank|durable|hub|jobs|lease|report|drafts|evaluator): )+|^(?:model|store): `)
+
+// IsTerminal reports whether w is a terminal.
+func IsTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// PrintUpdate prints the effect of an update.
+func (con *Console) PrintUpdate(id, what string, control payload.Control, err error) error {
+	if err != nil {
+		return err
+	}
+	if con.JSON {
+		return con.PrintJSON(control)
+	}
+	con.Printf("%s %s\n", id, what)
+	return nil
+}
+
+// Step does a piece of work with a progress bar.
+func (con *Console) Step(label string, do func(report payload.Reporter) error) error {
+	bar := con.NewProgress()
+	defer bar.Close()
+	err := do(func(now payload.Progress) { bar.Report(label, now.Unit, now.Done, now.Total, now.Note) })
+	if err == nil {
+		bar.Finish(label, "")
+	}
+	return err
+}
+
+// OrInterrupted returns the error of a context that is done, and otherwise err.
+func OrInterrupted(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return err
+}
+
+// Printf prints to the standard output. A reader that has gone is no error of the command.
+func (con *Console) Printf(format string, args ...any) {
+	_, _ = fmt.Fprintf(con.Stdout, format, args...)
+}

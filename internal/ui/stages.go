@@ -1,0 +1,370 @@
+package ui
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/report"
+	"github.com/paretopress/paretopress/workflows"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// A run has two bars: one until its first file is there, or its search begins, and one from then
+// until everything is done. Each joins stages of which nobody knows beforehand how long they take.
+
+// Labels of the two bars.
+const (
+	toFile = "prepare"
+	toEnd  = "search"
+)
+
+// stage is a part of the work behind a bar.
+type stage struct {
+	does   string
+	weight float64 // its share of the time in a usual run, relative to the other stages
+}
+
+// Stages until the first file.
+const (
+	stageOpen = iota
+	stageText
+	stageInputs
+	stagePrices
+	stageLevels
+	stageFile
+)
+
+var fileStages = []stage{
+	stageOpen:   {"opening", 2},
+	stageText:   {"the model writes its text", 60},
+	stageInputs: {"calibrating", 50},
+	stagePrices: {"pricing levels", 20},
+	stageLevels: {"building levels", 25},
+	stageFile:   {"writing the file", 6},
+}
+
+// Stages from there to the end.
+const (
+	stageBegin = iota // the first candidates, after which many searches end
+	stageSearch
+	stageBetter
+	stageRefine
+	stageAnswers
+	stageBaselines
+	stageHeal
+	stageReport
+)
+
+var endStages = []stage{
+	stageBegin:     {"building levels", 25},
+	stageSearch:    {"searching", 45},
+	stageBetter:    {"writing the file", 1},
+	stageRefine:    {"refining", 0}, // see refineWeight
+	stageAnswers:   {"measuring the result", 8},
+	stageBaselines: {"measuring baselines", 25},
+	stageHeal:      {"healing", 0}, // see healWeight
+	stageReport:    {"writing the report", 1},
+}
+
+// The weights of stageRefine and stageHeal in runs that have them.
+const (
+	refineWeight = 100
+	healWeight   = 100
+)
+
+// course is how far the work behind a bar has come. It never goes back, and leaves room for the
+// stages that are still ahead: a stage takes its share of what the earlier ones have left, however
+// far those came that ended early or had nothing to do.
+type course struct {
+	at         int
+	base, span float64 // where the stage began, and what it takes of the bar
+	reached    float64
+}
+
+// advance returns how much of the work is done, from 0 to 1, once the given part of a stage is.
+func (c *course) advance(stages []stage, at int, part float64) float64 {
+	if at > c.at || c.span == 0 {
+		ahead := 0.0
+		for _, s := range stages[at:] {
+			ahead += s.weight
+		}
+		c.at, c.base = at, c.reached
+		c.span = (1 - c.base) * stages[at].weight / ahead
+	}
+	if at == c.at {
+		c.reached = min(max(c.reached, c.base+c.span*part), c.base+c.span, almost)
+	}
+	return c.reached
+}
+
+// almost is how full a bar is at most before all behind it is done.
+const almost = 0.99
+
+// courseTotal is what a bar of several stages counts to.
+const courseTotal = 1000
+
+// reportStage brings the bar with a label to a part of a stage.
+func (p *Progress) reportStage(label string, stages []stage, at int, part float64, note string) {
+	if p.courses[label] == nil {
+		if p.courses == nil {
+			p.courses = map[string]*course{}
+		}
+		p.courses[label] = &course{}
+	}
+	p.Report(label, "", int64(courseTotal*p.courses[label].advance(stages, at, part)), courseTotal, cmp.Or(note, stages[at].does))
+}
+
+// drawRun displays the status of a run. trouble is a note on why it makes no progress, if it makes
+// none.
+func (p *Progress) drawRun(st payload.Status, trouble string) {
+	p.sayModel(st)
+	p.sayExperts(st.Experts)
+	p.sayMachines(st.Machines())
+	between := len(st.Pending) == 0 && trouble == "" // two activities
+	if st.Search == nil && st.Phase != payload.PhaseDone {
+		if between {
+			return
+		}
+		at, part, note := fileStage(st)
+		if c := p.courses[toFile]; at == stageInputs && c != nil && c.at >= stagePrices { // built by the prices
+			at, note = stageLevels, strings.Replace(note, fileStages[at].does, fileStages[stageLevels].does, 1)
+		}
+		p.reportStage(toFile, fileStages, at, part, cmp.Or(trouble, note))
+		return
+	}
+	p.Finish(toFile, "")
+	p.sayRefinings(st)
+	p.sayFiles(st)
+	if st.Search == nil { // the first file was all that was asked for
+		return
+	}
+	p.sayEnd(st)
+	p.sayWorth(st)
+	if st.Phase == payload.PhaseDone {
+		p.Finish(toEnd, notHealed(st.Healing))
+		return
+	}
+	if between {
+		return
+	}
+	stages := slices.Clone(endStages)
+	if st.Heals {
+		stages[stageHeal].weight = healWeight
+	}
+	if st.Refines {
+		stages[stageRefine].weight = refineWeight
+	}
+	if st.Refines && st.Time > 0 { // which takes nearly all of it
+		stages[stageRefine].weight *= 4
+	}
+	at, part, note := endStage(st, p.now())
+	p.reportStage(toEnd, stages, at, part, cmp.Or(trouble, note))
+	if st.Phase == payload.PhaseSearch {
+		var places []report.Place
+		for _, row := range st.Search.Front {
+			places = append(places, report.Place{Bytes: row.Bytes, KL: row.KL})
+		}
+		p.showFront(places)
+	}
+}
+
+// fileStage returns where a run is on the way to its first file: the stage, the part of it that is
+// done, and a note.
+func fileStage(st payload.Status) (at int, part float64, note string) {
+	part, counted := partOf(st.Pending)
+	busy := func(activity string) bool {
+		return slices.ContainsFunc(st.Pending, func(a payload.Pending) bool { return a.Activity == activity })
+	}
+	switch {
+	case st.Phase == payload.PhasePrepare:
+		for _, a := range st.Pending {
+			if a.Progress.Unit == "tokens" { // the model writes them
+				return stageText, part, fileStages[stageText].does + counted
+			}
+			note = a.Progress.Note
+		}
+		return stageOpen, 0, note
+	case st.Phase == payload.PhaseWrite || st.Pick != nil:
+		return stageFile, part, ""
+	case busy(workflows.ActivityMeasureCosts):
+		at = stagePrices
+	case busy(workflows.ActivityPick):
+		at = stageLevels
+	default:
+		at = stageInputs
+		if st.BankRanges > 0 && st.Bank == nil { // all levels, in one activity for each range
+			part = (float64(st.BankDone) + part) / float64(st.BankRanges)
+		}
+	}
+	note = fileStages[at].does + counted
+	if detail := progressNote(st.Pending); detail != "" && detail != fileStages[stageInputs].does {
+		note += ": " + detail // which changes while a block takes long
+	}
+	return at, part, note
+}
+
+// endStage is like [fileStage] for the stages between the first file and the end of the run.
+func endStage(st payload.Status, now time.Time) (at int, part float64, note string) {
+	part, counted := partOf(st.Pending)
+	building := slices.ContainsFunc(st.Pending, func(a payload.Pending) bool { return a.Activity == workflows.ActivityBuildLevels })
+	round := roundOf(st, building)
+	switch st.Phase {
+	case payload.PhaseSearch:
+		q := st.Search
+		if q.Tokens == 0 && building {
+			return stageBegin, round, endStages[stageBegin].does + counted
+		}
+		part = 0
+		if budget := budgetOf(st); budget > 0 {
+			part = float64(q.Tokens) / float64(budget)
+		}
+		if st.Time > 0 && !q.Started.IsZero() {
+			part = max(part, now.Sub(q.Started).Seconds()/st.Time.Seconds())
+		}
+		note = fmt.Sprintf("searching, generation %d", q.Generation)
+		if q.Stage != "" {
+			note += " " + q.Stage
+		}
+		if q.Best > 0 {
+			note += ", best KL " + Small(q.Best)
+		}
+		if q.Tokens == 0 {
+			return stageBegin, round, note + counted
+		}
+		return stageSearch, part, note
+	case payload.PhaseRefine:
+		return refineStage(st, now)
+	case payload.PhaseFinalists:
+		if st.Group == 0 {
+			return stageAnswers, round, endStages[stageAnswers].does + counted
+		}
+		return stageBaselines, (float64(st.Group-1) + round) / float64(st.Groups-1), endStages[stageBaselines].does + counted
+	case payload.PhaseHeal:
+		return healStage(st.Healing)
+	case payload.PhaseWrite:
+		if st.Report == nil {
+			return stageBetter, part, ""
+		}
+	}
+	return stageReport, part, ""
+}
+
+// roundOf returns which part is done of what some candidates take: their levels are built, and then
+// they are scored in batches.
+func roundOf(st payload.Status, building bool) float64 {
+	const build = 0.4 // of the time, if there is anything to build
+	if building {
+		part, _ := partOf(st.Pending)
+		return build * part
+	}
+	if st.Batches == 0 {
+		return 0
+	}
+	done := float64(st.BatchDone)
+	for _, a := range st.Pending {
+		done += float64(a.Progress.Done) / float64(max(1, a.Progress.Total))
+	}
+	return min(1, build+(1-build)*done/float64(st.Batches))
+}
+
+// refineStage is like [fileStage] for refining. With a time limit, the clock says how far it is.
+func refineStage(st payload.Status, now time.Time) (at int, part float64, note string) {
+	part, counted := partOf(st.Pending)
+	from, to, does := 0.45, 0.9, "refining"
+	switch what := progressNote(st.Pending); what {
+	case payload.NoteWriting:
+		from, to, does = 0, 0.1, what
+	case payload.NoteGradients:
+		from, to, does = 0.1, 0.45, "refining: "+what
+	case payload.NoteJudging:
+		from, to, does = 0.9, 1, "refining: "+what
+	}
+	if counted == "" || len(st.Refinings) == 0 {
+		return stageRefine, 0, ""
+	}
+	mixes := float64(max(1, len(st.Files), len(st.Refinings)))
+	part = (float64(len(st.Refinings)-1) + from + (to-from)*part) / mixes
+	if st.Time > 0 && !st.Search.Started.IsZero() {
+		part = now.Sub(st.Search.Started).Seconds() / st.Time.Seconds()
+	}
+	return stageRefine, min(1, part), does + counted
+}
+
+// sayRefinings says once on how much text an answer is refined, and what has come of it.
+func (p *Progress) sayRefinings(st payload.Status) {
+	var lines []string
+	for _, r := range st.Refinings {
+		if r.Verdict != nil {
+			lines = append(lines, "refined "+r.String())
+		} else if r.Fits {
+			lines = append(lines, fmt.Sprintf("refine  %s again, on the %s tokens that fit in the time", r.ID, Count(r.Tokens)))
+		}
+	}
+	if st.NotRefined != "" {
+		lines = append(lines, "note    no further refining: "+st.NotRefined)
+	}
+	for _, line := range lines {
+		if !slices.Contains(p.refinings, line) {
+			p.refinings = append(p.refinings, line)
+			p.Say("%s", line)
+		}
+	}
+}
+
+// healStage is like [fileStage] for healing, whose points are trained one after the other. Where
+// several mixes compete, half of them go on after each comparison, with twice the steps.
+func healStage(h *payload.Healing) (at int, part float64, note string) {
+	if h == nil || h.Total == 0 {
+		return stageHeal, 0, ""
+	}
+	done, total := (h.Done+len(h.Failed))*h.Steps, h.Total*h.Steps
+	if h.Training != nil {
+		done += h.Training.Step
+	}
+	part = float64(done) / float64(max(1, total))
+	note = fmt.Sprintf("healing, %d of %d steps", done, total)
+	if h.Mixes > 1 {
+		part = (1 + part) / float64(2*h.Mixes)
+		note += fmt.Sprintf(" of %d mixes", h.Mixes)
+	}
+	return stageHeal, part, note
+}
+
+// partOf returns which part of the running activities is done, and the same as text.
+func partOf(list []payload.Pending) (part float64, text string) {
+	done, total, unit := pendingProgress(list)
+	if total == 0 {
+		return 0, ""
+	}
+	return float64(done) / float64(total), fmt.Sprintf(", %s of %s %s", Count(done), Count(total), unit)
+}
+
+// budgetOf returns the budget of a search, 0 if it has none.
+func budgetOf(st payload.Status) int64 {
+	if st.Budget >= jobs.NoBudget {
+		return 0
+	}
+	return st.Budget
+}
+
+// sayModel names the model and the space of a run once they are known.
+func (p *Progress) sayModel(st payload.Status) {
+	if st.Prepared == nil || p.model {
+		return
+	}
+	p.model = true
+	p.Say("model   %s; %s", st.Prepared.Model, st.Prepared.SpaceText)
+}
+
+// sayEnd says once why a search has ended, of which measuring its result is a part to the user.
+func (p *Progress) sayEnd(st payload.Status) {
+	if st.Phase == payload.PhaseSearch || p.ended {
+		return
+	}
+	p.ended = true
+	p.Say("ended   the search, since %s", cmp.Or(st.Search.Ended, payload.EndedBudget))
+}

@@ -1,0 +1,89 @@
+package paretopress
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"sync"
+
+	"go.temporal.io/sdk/client"
+
+	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/internal/llama"
+	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/ui"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+func init() {
+	if len(os.Args) != 2 || os.Args[1] != llama.Command {
+		return
+	}
+	if err := llama.Serve(os.Stdin, os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	os.Exit(0)
+}
+
+// Options say where a call works and whom it tells. None changes a result, and the zero value will
+// do. Variables of the environment, such as HF_TOKEN and PARETOPRESS_LLAMA, count as they do for the
+// command.
+type Options struct {
+	// Out is the folder of the run, or a path that ends in .gguf for its file. By default the folder
+	// is in Data.
+	Out string
+	// Data is the folder for runs, and for levels that later runs use again. By default it is the
+	// command's: PARETOPRESS_DATA, or ~/.local/share/paretopress.
+	Data string
+	// Client makes [Compress] a workflow on its Temporal server. This process works on it, and so
+	// may other workers that see the same folders.
+	Client client.Client
+	// Progress is called while work goes on, one call at a time. It must return soon.
+	Progress func(Progress)
+	// Logger gets the notes and warnings that the command prints; nil: nobody does.
+	Logger *slog.Logger
+}
+
+// Progress says how far a step has come.
+type Progress struct {
+	Step        string // such as download, BuildLevels or Refine; steps may come again
+	Done, Total int64  // Total is 0 while it is not known
+	Unit        string // of both, such as blocks
+	Note        string // what is being worked on; may be empty
+}
+
+// ErrUsage matches the errors in what was asked for, as opposed to failures of the work.
+var ErrUsage = fault.ErrUsage
+
+// ErrChanged matches the error of a run whose model or text has changed since it began.
+var ErrChanged = fault.ErrChanged
+
+// SettingOf returns the setting that an error is about, by the name of its flag without the dashes,
+// or "" if it is not about a single one.
+func SettingOf(err error) string {
+	if bad, ok := errors.AsType[*fault.SettingError](err); ok {
+		return bad.Key
+	}
+	return ""
+}
+
+// resolver returns the resolver of a call, whose models the caller must close.
+func (o Options) resolver() (*resolve.Resolver, error) {
+	var mu sync.Mutex
+	con := &ui.Console{Stdout: io.Discard, Stderr: io.Discard, Getenv: os.Getenv, Log: o.Logger, Watch: func(step string, now payload.Progress) {
+		mu.Lock()
+		defer mu.Unlock()
+		if o.Progress != nil {
+			o.Progress(Progress{Step: step, Done: now.Done, Total: now.Total, Unit: now.Unit, Note: now.Note})
+		}
+	}}
+	cat := &catalog.Catalog{Console: con}
+	cat.Data = cmp.Or(o.Data, cat.DefaultData())
+	return resolve.New(cat), cmp.Or(fault.AsUsage(kernel.Init()), cat.LocateData())
+}

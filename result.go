@@ -1,0 +1,74 @@
+package paretopress
+
+import (
+	"os"
+
+	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/objective"
+)
+
+// Result is what a job has made. Its paths are absolute.
+type Result struct {
+	ID     string // by which the commands know the run
+	Folder string // has job.yaml, front.json and report.html
+	Files  []File // one for each size, the smallest first
+	Front  []Point
+	Notes  []string // what whoever runs the files must know
+}
+
+// Point is a compressed model that no other is both smaller and better than.
+type Point struct {
+	ID     string
+	Bytes  int64
+	Bits   float64 // for a weight
+	Config string  // file with the level of each matrix, which the command export takes
+	// KL is the divergence from the original on held-out text, in nats a token; nil if it was not
+	// measured.
+	KL *objective.Mean
+}
+
+// File is a point as a file, or as a folder, that a runtime loads.
+type File struct {
+	Point
+	Path  string
+	Size  string // as the job asked for it
+	Start string // command that serves it
+}
+
+// resultOf reads the result of a run from its folder.
+func resultOf(p resolve.RunPlan) (Result, error) {
+	r := Result{ID: p.ID, Folder: p.Folder}
+	f, err := catalog.ReadResult(p.Folder)
+	if err != nil {
+		return r, err
+	}
+	for _, point := range f.Points {
+		r.Front = append(r.Front, pointOf(point.Compressed))
+	}
+	for _, file := range f.Files {
+		m, err := f.Lookup(file.ID)
+		if err != nil {
+			return r, err
+		}
+		info, err := os.Stat(file.Path)
+		if err != nil {
+			return r, err
+		}
+		if !info.IsDir() { // which has its name and its card's keys beside the weights
+			m.Bytes = info.Size()
+		}
+		r.Files = append(r.Files, File{pointOf(m.Compressed), file.Path, file.Size, p.Starts(f, file).Server(p.Job.Deployable)})
+	}
+	r.Notes = p.Warnings(f)
+	return r, nil
+}
+
+func pointOf(c front.Compressed) Point {
+	p := Point{ID: c.ID, Bytes: c.Bytes, Bits: c.Bits, Config: c.Config}
+	if c.HeldOut != nil {
+		p.KL = &c.HeldOut.KL
+	}
+	return p
+}
