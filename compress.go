@@ -78,8 +78,8 @@ func begin(ctx context.Context, rs *resolve.Resolver, job Job, out string) (p re
 	return p, false, catalog.MarkStopped(p.Folder, catalog.StateKilled) // if this process dies
 }
 
-// noteEnd notes in the folder of a run how its work has ended, for the command jobs, and returns the
-// error of the call.
+// noteEnd notes in the folder of a run how its work has ended, for the command jobs, and returns
+// the error of the call.
 func noteEnd(ctx context.Context, folder string, err error) error {
 	switch {
 	case err == nil:

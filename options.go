@@ -32,11 +32,11 @@ func init() {
 }
 
 // Options say where a call works and whom it tells. None changes a result, and the zero value will
-// do. Variables of the environment, such as HF_TOKEN and PARETOPRESS_LLAMA, count as they do for the
-// command.
+// do. Variables of the environment, such as HF_TOKEN and PARETOPRESS_LLAMA, count as they do for
+// the command.
 type Options struct {
-	// Out is the folder of the run, or a path that ends in .gguf for its file. By default the folder
-	// is in Data.
+	// Out is the folder of the run, or a path that ends in .gguf for its file. By default the
+	// folder is in Data.
 	Out string
 	// Data is the folder for runs, and for levels that later runs use again. By default it is the
 	// command's: PARETOPRESS_DATA, or ~/.local/share/paretopress.

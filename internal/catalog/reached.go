@@ -9,7 +9,6 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/front"
-	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/training"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobdir"
@@ -49,31 +48,6 @@ func learnt(folder string, job jobs.Training) (tokens, all int64) {
 	return tokens, tokens * int64(job.Steps) / int64(steps)
 }
 
-// Absolute makes the paths of configurations absolute.
-func Absolute(f *front.Front, folder string) {
-	locate := func(c *front.Compressed) {
-		if c.Config = filepath.Join(folder, filepath.FromSlash(c.Config)); c.Refined != nil {
-			c.Refined.Bank = filepath.Join(folder, filepath.FromSlash(c.Refined.Bank))
-		}
-	}
-	for i := range f.Points {
-		locate(&f.Points[i].Compressed)
-	}
-	for i := range f.Healed {
-		h := &f.Healed[i]
-		h.Config, h.Delta = filepath.Join(folder, filepath.FromSlash(h.Config)), filepath.Join(folder, filepath.FromSlash(h.Delta))
-	}
-	for i := range f.Mixes {
-		locate(&f.Mixes[i])
-	}
-	for i := range f.Files {
-		f.Files[i].Path = filepath.Join(folder, f.Files[i].Path)
-	}
-	for i := range f.Baselines {
-		locate(&f.Baselines[i].Compressed)
-	}
-}
-
 // StepLeft returns the name of the first step of a search for subnetworks that is not done, or ""
 // if all are.
 func StepLeft(folder string, job jobs.Subnets) (string, error) {
@@ -85,30 +59,30 @@ func StepLeft(folder string, job jobs.Subnets) (string, error) {
 	return "", nil
 }
 
-// reached is how far a run has come, by its folder.
-type reached int
+// Reached is how far a run has come, by its folder.
+type Reached int
 
 const (
-	reachedNothing reached = iota // it has not ended
+	ReachedNothing Reached = iota // it has not ended
 	ReachedQuick                  // it has ended with its first files, which were all that was asked for
 	ReachedStop                   // it was stopped, and has reported what it had
 	ReachedEnd
 )
 
 // ReachedBy returns how far the run in a folder has come.
-func ReachedBy(folder string) (reached, error) {
+func ReachedBy(folder string) (Reached, error) {
 	f, err := front.Read(folder)
 	if errors.Is(err, fs.ErrNotExist) {
-		return reachedNothing, nil
+		return ReachedNothing, nil
 	}
 	return reachedIn(f, err), err
 }
 
 // reachedIn returns how far a run has come, by the results of reading its front.
-func reachedIn(f front.Front, err error) reached {
+func reachedIn(f front.Front, err error) Reached {
 	switch {
 	case err != nil, f.Partial && f.Ended != payload.EndedQuick:
-		return reachedNothing
+		return ReachedNothing
 	case f.Partial:
 		return ReachedQuick
 	case f.Ended == payload.EndedStopped:
@@ -143,25 +117,4 @@ func BegunQuick(folder string) bool {
 	}
 	at, _ := ReachedBy(folder) // a damaged front is written again
 	return at != ReachedQuick
-}
-
-// Folded reports whether the files of a run have scales folded in.
-func Folded(folder string) bool {
-	p, _ := rundir.ReadPrepared(folder) // a run that cannot read it has no files
-	return p != nil && p.Bank != nil && p.Bank.Fold != ""
-}
-
-// ReadResult reads the front of a run, with absolute paths, and its files where the user finds
-// them.
-func ReadResult(folder string) (front.Front, error) {
-	f, err := front.Read(folder)
-	if err != nil {
-		return f, err
-	}
-	paths, err := evalworker.CopyNamed(folder, f)
-	Absolute(&f, folder)
-	for i, path := range paths {
-		f.Files[i].Path = path
-	}
-	return f, err
 }

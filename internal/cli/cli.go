@@ -81,7 +81,7 @@ func Run(ctx context.Context, o Options) int {
 	case s.Log != nil:
 		s.Log.Error(ui.OneLine(err))
 	default:
-		fmt.Fprintf(s.Stderr, "paretopress: %s\n", ui.OneLine(err))
+		s.Say("paretopress: %s", ui.OneLine(err))
 	}
 	return code
 }

@@ -112,12 +112,11 @@ func (s *session) eval(ctx context.Context, in score.Input, shorten bool) error 
 	}
 	w := s.launcher.Workbench()
 	defer w.Close()
-	p := s.NewProgress()
-	res, err := w.ScoreModel(ctx, in, func(now payload.Progress) { p.Report("eval", now.Unit, now.Done, now.Total, now.Note) })
-	if err == nil {
-		p.Finish("eval", "")
-	}
-	p.Close()
+	var res score.Result
+	err := s.Step("eval", func(report payload.Reporter) (err error) {
+		res, err = w.ScoreModel(ctx, in, report)
+		return err
+	})
 	if err != nil {
 		return err
 	}

@@ -63,12 +63,11 @@ func (s *session) exportImportance(cmd *cobra.Command, args []string, out string
 	}
 	w := evalworker.NewWorkbench(s.resolver.Options())
 	defer func() { _ = w.Close() }()
-	p := s.NewProgress()
-	res, err := w.Importance(cmd.Context(), o, func(now payload.Progress) { p.Report("imatrix", now.Unit, now.Done, now.Total, now.Note) })
-	if err == nil {
-		p.Finish("imatrix", "")
-	}
-	p.Close()
+	var res score.ImportanceResult
+	err = s.Step("imatrix", func(report payload.Reporter) (err error) {
+		res, err = w.Importance(cmd.Context(), o, report)
+		return err
+	})
 	if err != nil {
 		return err
 	}

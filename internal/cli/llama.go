@@ -2,17 +2,9 @@ package cli
 
 import (
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	library "github.com/paretopress/paretopress/internal/llama"
 )
-
-const evaluatorUsage = "what computes: engine (the program's own) or llama (llama.cpp's libraries) (default: engine, or llama for models that it does not know)"
-
-// llamaFlag adds --llama to a command's flags.
-func (s *session) llamaFlag(f *pflag.FlagSet) {
-	f.StringVar(&s.resolver.Llama, "llama", "", "folder of llama.cpp's libraries ("+library.Variable+"; default: where package managers put them)")
-}
 
 // llamaCommand returns the command with which the program starts itself as the process that has
 // llama.cpp's libraries loaded.

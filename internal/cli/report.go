@@ -28,12 +28,7 @@ func (s *session) addBaselines(ctx context.Context, folder string) error {
 	s.Say("measuring %d baselines that the run had no time for (--quick leaves them out)", n)
 	w := s.launcher.Workbench()
 	defer func() { _ = w.Close() }()
-	p := s.NewProgress()
-	err = w.Compare(ctx, folder, func(now payload.Progress) { p.Report("baselines", now.Unit, now.Done, now.Total, now.Note) })
-	if err == nil {
-		p.Finish("baselines", "")
-	}
-	p.Close()
+	err = s.Step("baselines", func(report payload.Reporter) error { return w.Compare(ctx, folder, report) })
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
-// Brought is what [session.bringRun] has found out about a run.
+// Brought is what a command has found out about a run.
 type Brought struct {
 	Run   string    // its id
 	Ended time.Time // zero unless the server says that it has

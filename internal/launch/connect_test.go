@@ -28,7 +28,7 @@ func TestTemporalFile(t *testing.T) {
 		require.Equal(t, want, s.Elsewhere(), text)
 	}
 	env = nil
-	require.Equal(t, "", s.temporalFile(), "the environment of the process is not the session's")
+	require.Equal(t, "", s.temporalFile(), "the environment of the process is not the launcher's")
 }
 
 // TestWithPort checks that an address without a port gets the one of Temporal's servers.

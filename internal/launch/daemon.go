@@ -38,7 +38,7 @@ type Daemon struct {
 	answers atomic.Bool // the server did at the last look
 	disk    diskUse
 
-	// Of [session.tend]: when it last looked at the server and at its jobs, since when the server
+	// Of [Launcher.tend]: when it last looked at the server and at its jobs, since when the server
 	// has been silent, and what has been said once.
 	looked, listed, silent time.Time
 	said                   map[string]bool

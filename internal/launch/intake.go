@@ -11,8 +11,8 @@ import (
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
-// intake reads a [payload.Submission] as run -f reads a file, and begins its folder in the store. It
-// changes the launcher.
+// intake reads a [payload.Submission] as run -f reads a file, and begins its folder in the store.
+// It changes the launcher.
 func (ln *Launcher) intake(ctx context.Context, b *Backend, ask payload.IntakeInput) (in payload.RunInput, err error) {
 	defer ln.Resolver.CloseModels()
 	var job jobs.Run

@@ -35,7 +35,7 @@ func PlaceOf(folder string) (p Place, err error) {
 	return p, err
 }
 
-// UseJobServer lets the session use the server that the job in a folder runs on, unless the user
+// UseJobServer lets the launcher use the server that the job in a folder runs on, unless the user
 // names another.
 func (ln *Launcher) UseJobServer(folder string) error {
 	if folder == "" || ln.Here || ln.named() {
@@ -48,7 +48,7 @@ func (ln *Launcher) UseJobServer(folder string) error {
 	return err
 }
 
-// moveTo lets the session use the server of a job.
+// moveTo lets the launcher use the server of a job.
 func (ln *Launcher) moveTo(p Place) {
 	ln.Address, ln.Namespace, ln.Profile, ln.recalled = p.Address, cmp.Or(ln.Namespace, p.Namespace), p.Profile, true
 }

@@ -124,13 +124,8 @@ func (ln *Launcher) WithLevels(ctx context.Context, folder, point string, do fun
 	if !lacking(err) {
 		return err
 	}
-	const label = "bank"
-	w, p := ln.Workbench(), ln.NewProgress()
-	err = w.Restore(ctx, folder, point, func(now payload.Progress) { p.Report(label, now.Unit, now.Done, now.Total, now.Note) })
-	if err == nil {
-		p.Finish(label, "")
-	}
-	p.Close()
+	w := ln.Workbench()
+	err = ln.Step("bank", func(report payload.Reporter) error { return w.Restore(ctx, folder, point, report) })
 	if err = errors.Join(err, w.Close()); err != nil {
 		return err
 	}

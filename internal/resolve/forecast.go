@@ -15,7 +15,7 @@ import (
 // Forecast measures how long a job will take here.
 func (rs *Resolver) Forecast(ctx context.Context, job jobs.Run) (forecast.Forecast, error) {
 	w := evalworker.NewWorkbench(rs.Options())
-	defer w.Close() // opened for reading only
+	defer func() { _ = w.Close() }() // opened for reading only
 	return w.Forecast(ctx, job)
 }
 
@@ -29,6 +29,7 @@ type ForecastSeconds struct {
 	HeldOut float64 `json:"held_out"`
 }
 
+// SecondsOf returns the durations of a forecast.
 func SecondsOf(f forecast.Forecast) ForecastSeconds {
 	return ForecastSeconds{Text: f.Text.Seconds(), Levels: f.Levels.Seconds(), Search: f.Search.Seconds(), Refine: f.Refine.Seconds(), HeldOut: f.HeldOut.Seconds()}
 }

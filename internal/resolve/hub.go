@@ -113,7 +113,7 @@ func Absent(name string) string {
 }
 
 // OpenAny opens a model of any architecture, after downloading it if it is on the hub. All checks
-// of a command share it: it stays open until [session.CloseModels].
+// of a command share it: it stays open until [Resolver.CloseModels].
 func (rs *Resolver) OpenAny(ctx context.Context, ref string) (*model.Checkpoint, error) {
 	_, path, err := rs.FetchModel(ctx, ref)
 	if err != nil {
@@ -133,7 +133,7 @@ func (rs *Resolver) OpenAny(ctx context.Context, ref string) (*model.Checkpoint,
 	return ck, nil
 }
 
-// CloseModels closes the models that [session.OpenAny] has opened.
+// CloseModels closes the models that [Resolver.OpenAny] has opened.
 func (rs *Resolver) CloseModels() {
 	for _, ck := range rs.models {
 		_ = ck.Close() // opened for reading only

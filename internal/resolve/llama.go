@@ -28,6 +28,7 @@ func (rs *Resolver) evaluators() map[string]evaluator.Loader {
 	return map[string]evaluator.Loader{llama.Name: llama.Loader(rs.LlamaOptions())}
 }
 
+// LlamaOptions returns where llama.cpp is to be found.
 func (rs *Resolver) LlamaOptions() llama.Options {
 	return llama.Options{Folder: rs.LlamaFolder(), Getenv: rs.Getenv}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/paretopress/paretopress/internal/ui"
 )
 
-// leastMemory is the least of --max-memory, in bytes. With 100 MB, the garbage collector adds two thirds
-// to the time that the small model in this program takes.
+// leastMemory is the least of --max-memory, in bytes. With 100 MB, the garbage collector adds two
+// thirds to the time that the small model in this program takes.
 const leastMemory = 256e6
 
 // CacheMemory is the memory that a command may take: the values of the flags --cache-memory and
@@ -21,8 +21,8 @@ type CacheMemory struct {
 	needed int64 // of the process for other things than caches, as far as that is known
 }
 
-// Size returns the memory for caches as evalworker.Options.Cache takes it: 0 for the default, negative
-// for no cache.
+// Size returns the memory for caches as evalworker.Options.Cache takes it: 0 for the default,
+// negative for no cache.
 func (c *CacheMemory) Size() int64 {
 	if c.Bytes != 0 || c.Most == 0 && c.needed == 0 {
 		return c.Bytes

@@ -55,6 +55,7 @@ func CheckSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on 
 	return on
 }
 
+// Note adds a remark.
 func (l *SizeCheck) Note(format string, args ...any) {
 	l.Remarks = append(l.Remarks, fmt.Sprintf(format, args...))
 }

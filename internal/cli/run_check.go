@@ -18,8 +18,8 @@ import (
 // minutes for so many, and hours for billions.
 const engineChecksUpTo = 500e6
 
-// checkAfter checks the GGUF files of a run that has just ended, if its model has a chat template and
-// that takes little time beside the run. The run has its result whatever becomes of the check.
+// checkAfter checks the GGUF files of a run that has just ended, if its model has a chat template
+// and that takes little time beside the run. The run has its result whatever becomes of the check.
 func (s *session) checkAfter(ctx context.Context, p resolve.RunPlan, f front.Front) {
 	run := checkedRun{p.Folder, p.Job}
 	checks, err := results.ReadChecks(p.Folder)
