@@ -116,9 +116,9 @@ func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 // not hidden: shell completion and the manual pages keep them.
 func forExperts(root *cobra.Command, paths ...string) {
 	for _, path := range paths {
-		cmd, rest, err := root.Find(strings.Fields(path))
-		if err != nil || len(rest) > 0 {
-			panic("there is no command " + path)
+		cmd := root
+		for _, name := range strings.Fields(path) { // Find would merge the parents' flags into each command
+			cmd = cmd.Commands()[slices.IndexFunc(cmd.Commands(), func(c *cobra.Command) bool { return c.Name() == name })]
 		}
 		cmd.Annotations = map[string]string{"expert": "yes"}
 		parent := cmd.Parent()
