@@ -11,6 +11,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -36,16 +37,24 @@ func Compress(ctx context.Context, job Job, o Options) (Result, error) {
 	rs.CloseModels() // the work loads its own
 	w := evalworker.NewWorkbench(rs.Options())
 	defer func() { _ = w.Close() }() // all results are stored already
+	var end payload.RunResult
 	switch {
 	case done: // but a user may have moved a file
 		_, err = w.WriteFiles(ctx, payload.WriteFilesInput{Folder: p.Folder}, func(now payload.Progress) { rs.Watch(workflows.ActivityWriteFiles, now) })
 	case o.Client != nil:
-		err = noteEnd(ctx, p.Folder, onServer(ctx, rs, p, o.Client))
+		// Its workflow goes on without this call, so the folder must not say that it stands still.
+		if err = catalog.MarkStopped(p.Folder, ""); err == nil {
+			end, err = onServer(ctx, rs, p, o.Client)
+		}
+		err = ui.OrInterrupted(ctx, err)
 	default:
-		if err = p.NoteLimits(); err == nil {
-			_, err = w.Run(ctx, p.Input(), rs.Watch)
+		if err = errors.Join(p.NoteLimits(), catalog.MarkStopped(p.Folder, catalog.StateKilled)); err == nil { // if this process dies
+			end, err = w.Run(ctx, p.Input(), rs.Watch)
 		}
 		err = noteEnd(ctx, p.Folder, err)
+	}
+	for _, note := range end.Checked.Notes {
+		rs.Say("%s", note)
 	}
 	result, unread := resultOf(p)
 	return result, cmp.Or(err, unread)
@@ -69,13 +78,7 @@ func begin(ctx context.Context, rs *resolve.Resolver, job Job, out string) (p re
 	if err != nil || done {
 		return p, done, err
 	}
-	if err = rs.Catalog.RegisterRun(p.ID, p.Folder); err == nil && !p.Exists {
-		err = p.Create(p.Write)
-	}
-	if err != nil {
-		return p, false, err
-	}
-	return p, false, catalog.MarkStopped(p.Folder, catalog.StateKilled) // if this process dies
+	return p, false, rs.Catalog.Create(p.Location, p.Write)
 }
 
 // noteEnd notes in the folder of a run how its work has ended, for the command jobs, and returns
@@ -94,7 +97,7 @@ func noteEnd(ctx context.Context, folder string, err error) error {
 const pollInterval = 500 * time.Millisecond
 
 // onServer starts the workflow of a run or attaches to it, and works on it until it ends.
-func onServer(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, c client.Client) (err error) {
+func onServer(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, c client.Client) (end payload.RunResult, err error) {
 	o := rs.Options()
 	o.Slots = p.Job.Workers
 	worker, err := evalworker.New(c, o)
@@ -102,18 +105,21 @@ func onServer(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, c cl
 		err = worker.Start()
 	}
 	if err != nil {
-		return err
+		return end, err
 	}
 	defer func() { err = errors.Join(err, worker.Stop()) }()
 	if err := p.Start(ctx, c, p.Input()); err != nil {
-		return err
+		return end, err
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- workflows.Await(ctx, c, p.ID) }()
 	for tick := time.Tick(pollInterval); ; {
 		select {
 		case err := <-ended:
-			return workflows.Cause(err)
+			if err == nil {
+				err = c.GetWorkflow(ctx, p.ID, "").Get(ctx, &end)
+			}
+			return end, workflows.Cause(err)
 		case <-tick:
 		}
 		status, _ := workflows.GetStatus(ctx, c, p.ID) // the next question may be answered

@@ -13,11 +13,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/paretopress/paretopress"
+	"github.com/paretopress/paretopress/evalworker/results"
+	"github.com/paretopress/paretopress/internal/modeltest"
+	"github.com/paretopress/paretopress/report"
 )
 
-// small returns a job on the builtin model that takes seconds.
-func small() paretopress.Job {
-	return paretopress.Job{Size: "2.4MB", Settings: map[string]string{"seq-len": "64", "max-windows": "32", "calibration-tokens": "1024", "types": "q4_0,q5_0"}}
+// small returns a job that takes a second.
+func small(t *testing.T) paretopress.Job {
+	model, text := modeltest.Chat(t)
+	return paretopress.Job{Model: model, Text: text, Settings: map[string]string{"target": "bpw=5", "seq-len": "64", "types": "q4_0,q8_0"}}
 }
 
 func read(t *testing.T, path string) []byte {
@@ -27,17 +31,18 @@ func read(t *testing.T, path string) []byte {
 	return data
 }
 
-// TestCompress takes one job through its first file, a cancelled refining and its end, and compares
+// TestCompress takes one job through its first file, a cancelled refining, a cancelled check and its end, and compares
 // the file with the one of an undisturbed call.
 func TestCompress(t *testing.T) {
-	o, job := paretopress.Options{Data: t.TempDir()}, small()
+	o, job := paretopress.Options{Data: t.TempDir()}, small(t)
 	job.Quick = true
 	quick, err := paretopress.Compress(t.Context(), job, o)
 	require.NoError(t, err)
 	require.Nil(t, quick.Files[0].KL)
 	first := read(t, quick.Files[0].Path)
 	require.EqualValues(t, len(first), quick.Files[0].Bytes)
-	require.LessOrEqual(t, len(first), 2_400_000)
+	require.Nil(t, quick.Files[0].Check)
+	require.NoError(t, results.AddChecks(quick.Folder, map[string]report.Check{quick.Files[0].ID: {Verdict: "is the first file"}}))
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -50,12 +55,23 @@ func TestCompress(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 	require.Equal(t, first, read(t, cancelled.Files[0].Path), "the best file so far")
 
+	ctx, cancel = context.WithCancel(t.Context())
+	defer cancel()
+	o.Progress = func(p paretopress.Progress) {
+		if p.Step == "CheckFiles" {
+			cancel()
+		}
+	}
+	_, err = paretopress.Compress(ctx, job, o)
+	require.ErrorIs(t, err, context.Canceled)
+
 	o.Progress = nil
 	done, err := paretopress.Compress(t.Context(), job, o)
 	require.NoError(t, err)
 	require.Equal(t, quick.ID, done.ID)
 	require.Positive(t, done.Files[0].KL.Value)
 	require.NotEmpty(t, done.Front)
+	require.Contains(t, done.Files[0].Check.Verdict, "answers", "of the refined file")
 	refined := read(t, done.Files[0].Path)
 	require.NotEqual(t, first, refined)
 
@@ -71,28 +87,54 @@ func TestCompress(t *testing.T) {
 	require.Equal(t, out, whole.Files[0].Path)
 	require.Equal(t, refined, read(t, out))
 
-	score, err := paretopress.Evaluate(t.Context(), paretopress.Evaluation{Model: out, Teacher: "builtin", Windows: 1}, paretopress.Options{})
+	score, err := paretopress.Evaluate(t.Context(), paretopress.Evaluation{Model: out, Teacher: job.Model, Text: job.Text, Windows: 1}, paretopress.Options{})
 	require.NoError(t, err)
 	require.Positive(t, score.KL.Value)
-	require.Less(t, score.KL.Value, 0.05)
+	require.Less(t, score.KL.Value, 0.2)
 
 	broken, prompts := filepath.Join(t.TempDir(), "broken.gguf"), filepath.Join(t.TempDir(), "prompts.txt")
 	require.NoError(t, os.WriteFile(broken, refined[:len(refined)/2], 0o644))
 	require.NoError(t, os.WriteFile(prompts, []byte("The\n"), 0o644))
-	results, err := paretopress.Check(t.Context(), paretopress.Checking{Original: "builtin", Files: []string{out, broken}, Prompts: prompts, MaxTokens: 4}, paretopress.Options{})
+	checks, err := paretopress.Check(t.Context(), paretopress.Checking{Original: job.Model, Files: []string{out, broken}, Prompts: prompts, MaxTokens: 4}, paretopress.Options{})
 	require.NoError(t, err)
-	require.True(t, results[0].Passed, results[0].Verdict)
-	require.False(t, results[1].Passed)
+	require.True(t, checks[0].Passed, checks[0].Verdict)
+	require.False(t, checks[1].Passed)
 }
 
 // TestTime checks that a job whose time is up at once ends with its first rounding, measured.
 func TestTime(t *testing.T) {
-	job := small()
+	job := small(t)
 	job.Time = time.Millisecond
 	res, err := paretopress.Compress(t.Context(), job, paretopress.Options{Data: t.TempDir()})
 	require.NoError(t, err)
 	require.NotNil(t, res.Files[0].KL)
 	require.NotContains(t, string(read(t, filepath.Join(res.Folder, "front.json"))), `"refined"`)
+}
+
+// TestChangedInputs checks that other contents of an input make another job, or an error where
+// there is only one folder.
+func TestChangedInputs(t *testing.T) {
+	job, o := small(t), paretopress.Options{Data: t.TempDir()}
+	teacher, _ := modeltest.Chat(t)
+	questions := filepath.Join(t.TempDir(), "questions")
+	require.NoError(t, os.WriteFile(questions, []byte(`{"question": "Why?", "choices": ["so", "no"], "answer": 0}`), 0o644))
+	job.Quick, job.Settings["teacher"], job.Settings["task"] = true, teacher, questions
+	weights := filepath.Join(teacher, "model.safetensors")
+	tuned := read(t, weights)
+	tuned[len(tuned)-4] ^= 1
+	for path, data := range map[string][]byte{
+		weights: tuned, job.Text: modeltest.Prose(3000), questions: []byte(`{"question": "How?", "choices": ["so", "no"], "answer": 0}`),
+	} {
+		o.Data = t.TempDir()
+		before, err := paretopress.Compress(t.Context(), job, o)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(path, data, 0o644))
+		_, err = paretopress.Compress(t.Context(), job, paretopress.Options{Data: o.Data, Out: before.Folder})
+		require.ErrorIs(t, err, paretopress.ErrChanged, path)
+		after, err := paretopress.Compress(t.Context(), job, o)
+		require.NoError(t, err)
+		require.NotEqual(t, before.ID, after.ID, path)
+	}
 }
 
 func TestErrorsNameTheirSetting(t *testing.T) {

@@ -25,6 +25,9 @@ type Job struct {
 	Quick bool
 	// Time is how long the first files may be made better.
 	Time time.Duration
+	// NoCheck leaves out the last step of a job that is not Quick, which times its GGUF files and
+	// checks their answers.
+	NoCheck bool
 	// Force compresses a model even if it fits into Size as it is.
 	Force bool
 	// Settings has any other key of a run's job.yaml, with its value as the flag of that name takes
@@ -47,7 +50,7 @@ func (j Job) request(out string) (r resolve.RunRequest, err error) {
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		typed = append(typed, resolve.Setting{Key: key, Value: settings[key]})
 	}
-	r = resolve.RunRequest{Size: j.Size, Files: true, Quick: &j.Quick, Force: j.Force}
+	r = resolve.RunRequest{Size: j.Size, Files: true, Quick: &j.Quick, Force: j.Force, NoCheck: j.NoCheck}
 	r.Request, err = resolve.NewRequest[jobs.Run](resolve.File{}, typed, nil)
 	r.Out, r.Resume = out, true
 	return r, err

@@ -4,9 +4,11 @@ import (
 	"os"
 
 	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/objective"
+	"github.com/paretopress/paretopress/report"
 )
 
 // Result is what a job has made. Its paths are absolute.
@@ -35,6 +37,9 @@ type File struct {
 	Path  string
 	Size  string // as the job asked for it
 	Start string // command that serves it
+
+	Check  *report.Check  // whether it answers as the original does; nil: not checked
+	Timing *report.Timing // how fast llama.cpp has run it; nil: not timed
 }
 
 // resultOf reads the result of a run from its folder.
@@ -47,6 +52,8 @@ func resultOf(p resolve.RunPlan) (Result, error) {
 	for _, point := range f.Points {
 		r.Front = append(r.Front, pointOf(point.Compressed))
 	}
+	checks, _ := results.ReadChecks(p.Folder) // the files are there without them
+	timings, _ := results.ReadTimings(p.Folder)
 	for _, file := range f.Files {
 		m, err := f.Lookup(file.ID)
 		if err != nil {
@@ -59,7 +66,8 @@ func resultOf(p resolve.RunPlan) (Result, error) {
 		if !info.IsDir() { // which has its name and its card's keys beside the weights
 			m.Bytes = info.Size()
 		}
-		r.Files = append(r.Files, File{pointOf(m.Compressed), file.Path, file.Size, p.Starts(f, file).Server(p.Job.Deployable)})
+		start := p.Starts(f, file).Server(p.Job.Deployable)
+		r.Files = append(r.Files, File{pointOf(m.Compressed), file.Path, file.Size, start, entry(checks, m.ID), entry(timings, m.ID)})
 	}
 	r.Notes = p.Warnings(f)
 	return r, nil
@@ -71,4 +79,12 @@ func pointOf(c front.Compressed) Point {
 		p.KL = &c.HeldOut.KL
 	}
 	return p
+}
+
+// entry returns the value of a key, or nil.
+func entry[T any](all map[string]T, key string) *T {
+	if v, ok := all[key]; ok {
+		return &v
+	}
+	return nil
 }

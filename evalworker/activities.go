@@ -59,7 +59,7 @@ func (a *Activities) Register(r worker.ActivityRegistry) {
 	for name, f := range map[string]any{
 		workflows.ActivityPrepare: a.Prepare, workflows.ActivityBuildLevels: a.BuildLevels, workflows.ActivityAdvance: a.Advance, workflows.ActivityMeasureCosts: a.MeasureCosts, workflows.ActivityPick: a.Pick,
 		workflows.ActivityEvaluate: a.Evaluate, workflows.ActivityFinalists: a.Finalists, workflows.ActivityReport: a.Report, workflows.ActivityWriteFiles: a.WriteFiles,
-		workflows.ActivityPlanRefining: a.PlanRefining, workflows.ActivityRefine: a.Refine,
+		workflows.ActivityCheckFiles: a.CheckFiles, workflows.ActivityPlanRefining: a.PlanRefining, workflows.ActivityRefine: a.Refine,
 		workflows.ActivityPrepareFinetune: a.PrepareFinetune, workflows.ActivityTrain: a.Train, workflows.ActivityFinishFinetune: a.FinishFinetune,
 		workflows.ActivityShareTraining: a.ShareTraining, workflows.ActivityCollectTraining: a.CollectTraining,
 		workflows.ActivityHeal: a.Heal, workflows.ActivityScoreHealed: a.ScoreHealed, workflows.ActivityShareHealed: a.ShareHealed, workflows.ActivityMeasureHealed: a.MeasureHealed,
@@ -210,6 +210,11 @@ func (a *Activities) Report(ctx context.Context, in payload.ReportInput) (payloa
 // WriteFiles is [Workbench.WriteFiles].
 func (a *Activities) WriteFiles(ctx context.Context, in payload.WriteFilesInput) (payload.WriteFilesResult, error) {
 	return withHeartbeat(ctx, a, in, a.bench.WriteFiles)
+}
+
+// CheckFiles is [Workbench.CheckFiles].
+func (a *Activities) CheckFiles(ctx context.Context, in payload.CheckFilesInput) (payload.Checked, error) {
+	return withHeartbeat(ctx, a, in, a.bench.CheckFiles)
 }
 
 // PrepareFinetune is [Workbench.PrepareFinetune].

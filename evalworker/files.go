@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/evalworker/writer"
 	"github.com/paretopress/paretopress/internal/durable"
@@ -89,6 +90,11 @@ func (w *Workbench) WriteFiles(ctx context.Context, in payload.WriteFilesInput, 
 		case !known && !writer.HasCard(path):
 			return out, fault.Job("evalworker: %s is in the way of the run's file, which has not written it: move it and resume", path)
 		}
+		if has.Levels == want.Levels && !has.holds(m) { // refined since: the id stays, the answers do not
+			if err := results.ForgetCheck(in.Folder, m.ID); err != nil {
+				return out, err
+			}
+		}
 		// From now on the path is the run's own, whichever model a crash leaves there.
 		written[f.Path] = writtenFile{}
 		if err := durable.Write(filepath.Join(in.Folder, jobdir.Files), durable.EncodeJSON(written)); err != nil {
@@ -112,6 +118,14 @@ func (w *Workbench) WriteFiles(ctx context.Context, in payload.WriteFilesInput, 
 		out.Files[i].Path = path
 	}
 	return out, nil
+}
+
+// CheckFiles times the files of a finished run and checks their answers, by [Options.Check].
+func (w *Workbench) CheckFiles(ctx context.Context, in payload.CheckFilesInput, report Reporter) (payload.Checked, error) {
+	if w.host.Options.Check == nil {
+		return payload.Checked{}, nil
+	}
+	return w.host.Options.Check(ctx, in, report)
 }
 
 // TrialOf returns how a file of a run, given by its name there, did in llama.cpp when it was

@@ -57,8 +57,8 @@ func inFolder[I, O any](ctx context.Context, a *Activities, in I, do func(contex
 	if err != nil {
 		return out, err
 	}
-	_, writes := any(in).(payload.WriteFilesInput)
-	err = r.Change(ctx, writes, func() error {
+	step := activity.GetInfo(ctx).ActivityType.Name
+	err = r.Change(ctx, step == workflows.ActivityWriteFiles || step == workflows.ActivityCheckFiles, func() error {
 		var here I
 		if err := recode(in, &here, payload.HostedPrefix+name, r.Folder); err != nil {
 			return err

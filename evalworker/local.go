@@ -34,9 +34,17 @@ func RunLocal(ctx context.Context, folder string, budget int64, o Options, repor
 
 // Run does in this process, without Temporal, what the workflow [workflows.Compress] does with the
 // same input, and writes the same files. It resumes the run if the folder has one. report is told
-// the progress of each activity, from any goroutine; it may be nil.
-func (w *Workbench) Run(ctx context.Context, in payload.RunInput, report func(activity string, p payload.Progress)) (payload.ReportResult, error) {
-	return (&local{bench: w, folder: in.Folder, report: report, writes: true}).run(ctx, in)
+// the progress of each activity, from any goroutine; it may be nil. The result has only Report and
+// Checked.
+func (w *Workbench) Run(ctx context.Context, in payload.RunInput, report func(activity string, p payload.Progress)) (res payload.RunResult, err error) {
+	l := &local{bench: w, folder: in.Folder, report: report, writes: true}
+	if res.Report, err = l.run(ctx, in); err != nil {
+		return res, err
+	}
+	if check, ok := in.CheckFilesInput(res.Report.Partial); ok && l.files > 0 {
+		res.Checked, err = w.CheckFiles(ctx, check, l.reporter(workflows.ActivityCheckFiles))
+	}
+	return res, err
 }
 
 // local is a run without Temporal.
@@ -72,7 +80,7 @@ func (l *local) run(ctx context.Context, in payload.RunInput) (payload.ReportRes
 	if in.Refine {
 		limit /= payload.SearchShare
 	}
-	errLate := errors.New(payload.EndedTime)
+	errLate, from := errors.New(payload.EndedTime), at
 	at, err = l.search(ctx, at, in.Budget, func(_ int, adv payload.AdvanceResult) error {
 		if ended = adv.Ended; in.Time > 0 && !adv.Done && time.Since(began) > limit {
 			ended = payload.EndedTime
@@ -83,7 +91,10 @@ func (l *local) run(ctx context.Context, in payload.RunInput) (payload.ReportRes
 	if err != nil && !errors.Is(err, errLate) {
 		return payload.ReportResult{}, err
 	}
-	if l.early(ctx); in.Refine {
+	if at > from { // its steps may have found better ones
+		l.early(ctx)
+	}
+	if in.Refine {
 		if err := l.refine(ctx, began, in.Time); err != nil {
 			return payload.ReportResult{}, err
 		}

@@ -2,18 +2,13 @@ package evalworker
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
 	"strings"
 
 	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/evalworker/rundir"
-	"github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/space"
@@ -40,26 +35,10 @@ func (w *Workbench) Prepare(ctx context.Context, in payload.PrepareInput, report
 		return out, err
 	}
 	p, space := &r.Prepared, r.Space
-	var questions []byte
-	if job.Task != "" {
-		_, questions, err = task.Read(job.Task)
-		if errors.Is(err, fs.ErrNotExist) { // deleted since the run began, which has a copy
-			if _, kept, e := task.Read(filepath.Join(in.Folder, jobdir.Task)); e == nil {
-				questions, err = kept, nil
-			}
-		}
-		if err != nil {
-			return out, err
-		}
-		p.Task = task.Digest(questions)
-		if job.TaskDigest != "" && job.TaskDigest != p.Task {
-			return out, jobs.ChangedSince("the task "+job.Task, "run", in.Folder)
-		}
-	}
 	if err := r.CheckSearch(); err != nil { // before anything is built
 		return out, fault.Mark(fault.ErrJob, err)
 	}
-	if err := r.Pin(split, map[string][]byte{jobdir.Task: questions, jobdir.Imatrix: o.Imatrix}); err != nil {
+	if err := r.Pin(split, o.Files); err != nil {
 		return out, err
 	}
 	if err := measureTimes(ctx, r, s, split.Search.Tokens[0], report); err != nil {

@@ -12,7 +12,7 @@ import (
 
 // Compress carries out a whole run: it prepares the folder, builds the bank, searches, refines the
 // answers, scores the finalists on held-out text, heals points of the front if the job asks for it,
-// and reports. It resumes from what the folder holds. If it is cancelled or fails, it still derives
+// reports, and writes and checks its files. It resumes from what the folder holds. If it is cancelled or fails, it still derives
 // the front from the scores so far. Its input may be a [payload.Submission] too.
 func Compress(ctx workflow.Context, in payload.RunInput) (payload.RunResult, error) {
 	if in.Folder == "" && in.Job == "" {
@@ -33,7 +33,7 @@ func Compress(ctx workflow.Context, in payload.RunInput) (payload.RunResult, err
 	if err != nil {
 		p.salvage(ctx)
 	}
-	if p.control.Budget != p.in.Budget {
+	if res.Checked = p.status.Checked; p.control.Budget != p.in.Budget {
 		res.Budget = p.control.Budget
 	}
 	if ctx.Err() != nil {
@@ -153,7 +153,7 @@ func (p *pipeline) run(ctx workflow.Context) (payload.RunResult, error) {
 	if err := p.write(ctx, p.in.Tuning.WithDefaults().Attempts); err != nil {
 		return payload.RunResult{}, err
 	}
-	err = p.enter(ctx, payload.PhaseDone)
+	err = p.finish(ctx, false)
 	return payload.RunResult{Folder: p.in.Folder, Steps: st.Step + 1, Tokens: st.Tokens, Stopped: st.Control.Stop || p.enough, Report: report}, err
 }
 
@@ -281,6 +281,8 @@ func (p *pipeline) salvage(ctx workflow.Context) {
 	switch p.status.Phase {
 	case payload.PhasePrepare, payload.PhaseBank:
 		return // nothing is scored
+	case payload.PhaseCheck:
+		return // the front is complete
 	}
 	patient, release := workflow.NewDisconnectedContext(ctx)
 	defer release()

@@ -67,7 +67,7 @@ func (p *pipeline) change(ctx workflow.Context, apply func()) payload.Control {
 // over returns an error if the run is past its search and can no longer change.
 func (p *pipeline) over(what string) error {
 	switch {
-	case p.status.Phase == payload.PhaseReport || p.status.Phase == payload.PhaseDone:
+	case p.status.Phase == payload.PhaseReport || p.status.Phase == payload.PhaseCheck || p.status.Phase == payload.PhaseDone:
 		return fmt.Errorf("cannot %s: the run is finishing", what)
 	case p.control.Stop:
 		return fmt.Errorf("cannot %s: the run is stopping", what)

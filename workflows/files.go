@@ -76,7 +76,7 @@ func (p *pipeline) first(ctx workflow.Context) (payload.RunResult, error) {
 		return payload.RunResult{}, err
 	}
 	p.status.Report = &report
-	return payload.RunResult{Folder: p.in.Folder, Steps: p.status.Prepared.Step + 1, Stopped: true, Report: report}, p.enter(ctx, payload.PhaseDone)
+	return payload.RunResult{Folder: p.in.Folder, Steps: p.status.Prepared.Step + 1, Stopped: true, Report: report}, p.finish(ctx, true)
 }
 
 // write writes the files that the report names, unless they are in the folder.
@@ -95,4 +95,21 @@ func (p *pipeline) write(ctx workflow.Context, attempts int) error {
 		p.show(ctx)
 	}
 	return err
+}
+
+// finish times and checks the files, if the run is to do so, and ends it. first says that they are
+// its first files. The run has its result whatever becomes of the check.
+func (p *pipeline) finish(ctx workflow.Context, first bool) error {
+	if in, ok := p.in.CheckFilesInput(first); ok && p.status.Prepared.Files > 0 {
+		err := p.enter(ctx, payload.PhaseCheck)
+		if err == nil {
+			p.status.Checked, err = attempt[payload.Checked](ctx, p.in.Tuning, ActivityCheckFiles, "speed and answers of the files", 2, in)
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		} else if err != nil {
+			p.status.Checked.Notes = []string{"warning the files were not checked: " + Cause(err).Error()}
+		}
+	}
+	return p.enter(ctx, payload.PhaseDone)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -94,4 +95,34 @@ func TestFullDisk(t *testing.T) {
 	require.ErrorContains(t, e.failure(input()), "no space left")
 	calls := strings.Join(acts.Calls(), "\n")
 	require.Contains(t, calls, workflows.ActivityFinalists)
+}
+
+// The files are checked when they are final, and a check that fails does not fail the run.
+func TestCheckComesLast(t *testing.T) {
+	for name, test := range map[string]struct {
+		quick, check, timed bool
+		fails               error
+		last                string
+		files, notes        int
+	}{
+		"checked":          {check: true, last: workflows.ActivityCheckFiles, files: 1},
+		"not asked for":    {last: workflows.ActivityWriteFiles},
+		"quick":            {quick: true, check: true, last: workflows.ActivityWriteFiles},
+		"quick and timed":  {quick: true, check: true, timed: true, last: workflows.ActivityCheckFiles},
+		"the check breaks": {check: true, fails: errors.New("no memory"), last: workflows.ActivityCheckFiles, notes: 1},
+	} {
+		var last atomic.Value
+		acts := &flowtest.Activities{Picks: true, Files: 1, Hook: func(_ context.Context, name string, _ any) error {
+			if last.Store(name); name == workflows.ActivityCheckFiles {
+				return test.fails
+			}
+			return nil
+		}}
+		in := input()
+		in.Quick, in.Check, in.Timed = test.quick, test.check, test.timed
+		r := newEnv(t, acts, 0, 0).result(in)
+		require.Equal(t, test.last, last.Load(), name)
+		require.Len(t, r.Checked.Files, test.files, name)
+		require.Len(t, r.Checked.Notes, test.notes, name)
+	}
 }

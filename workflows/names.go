@@ -71,6 +71,7 @@ const (
 	ActivityFinalists    = "Finalists"
 	ActivityReport       = "Report"
 	ActivityWriteFiles   = "WriteFiles"
+	ActivityCheckFiles   = "CheckFiles"
 
 	ActivityPrepareFinetune = "PrepareFinetune"
 	ActivityTrain           = "Train"

@@ -61,6 +61,9 @@ func runPage(in payload.RunInput, s payload.Status) string {
 		}
 		b.WriteString("\n")
 	}
+	for _, f := range s.Checked.Files {
+		b.WriteString("- check: " + f.String() + "\n")
+	}
 	for _, m := range s.Machines() {
 		b.WriteString("- worker: " + m.String() + "\n")
 	}
@@ -82,13 +85,17 @@ func bankPage(in payload.BankInput, sum payload.BankResult, done int) string {
 
 // phaseLine lists the phases of a run with the current one in bold.
 func phaseLine(s payload.Status) string {
+	names := []string{payload.PhasePrepare, payload.PhaseBank, payload.PhaseSearch}
 	if s.Refines {
-		return phases(s, payload.PhasePrepare, payload.PhaseBank, payload.PhaseSearch, payload.PhaseRefine, payload.PhaseFinalists, payload.PhaseReport, payload.PhaseDone)
+		names = append(names, payload.PhaseRefine)
 	}
-	if s.Healing != nil {
-		return phases(s, payload.PhasePrepare, payload.PhaseBank, payload.PhaseSearch, payload.PhaseFinalists, payload.PhaseHeal, payload.PhaseReport, payload.PhaseDone)
+	if names = append(names, payload.PhaseFinalists); s.Healing != nil {
+		names = append(names, payload.PhaseHeal)
 	}
-	return phases(s, payload.PhasePrepare, payload.PhaseBank, payload.PhaseSearch, payload.PhaseFinalists, payload.PhaseReport, payload.PhaseDone)
+	if names = append(names, payload.PhaseReport); s.Phase == payload.PhaseCheck {
+		names = append(names, payload.PhaseCheck)
+	}
+	return phases(s, append(names, payload.PhaseDone)...)
 }
 
 // phases lists phases with the current one in bold.

@@ -53,6 +53,7 @@ func (s *site) await(machine string, ok func(row) bool) row {
 func TestSubmitAndLeave(t *testing.T) {
 	t.Parallel()
 	job := append(tinyJob(t), "--heal", "best", "--heal-steps", "3", "--team", "red")
+	job[1], _ = modeltest.Chat(t) // whose answers the worker checks
 	want := undisturbed(t, job)
 	s := newSite(t, 0, rand.New(rand.NewPCG(chaos, 7)), "PARETOPRESS_KEY="+testKey, "PARETOPRESS_TAKE_OVER=2s")
 	stranger := s.on("stranger", []string{"PARETOPRESS_KEY="}, "worker", "--store", s.bucket.url)
@@ -81,6 +82,8 @@ func TestSubmitAndLeave(t *testing.T) {
 	require.NotContains(t, s.ask("desk", "jobs", "watch", "--json", id), `"failed": [`)
 	require.Equal(t, row{ID: id, State: "done", Target: "bpw=6", Team: "red"}, s.await("desk", func(row) bool { return true }))
 	checkFront(t, s.bring(id), want)
+	require.Regexp(t, `\ncheck +\S+\.gguf answers `, s.ask("desk", "jobs", "watch", id))
+	require.FileExists(t, filepath.Join(s.bring(id), "checks.json"))
 	extend := s.on("desk", nil, "jobs", "extend", id, "--tokens", "1k")
 	extend.says(t, id+" is done: there is nothing left to change")
 	require.Equal(t, id+" is done\n", s.ask("desk", "jobs", "resume", id))

@@ -1,11 +1,13 @@
 package evaluator
 
 import (
+	"context"
 	"os"
 	"runtime"
 
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // Options limit the resources of evaluations. They do not affect results. Defaults are in brackets.
@@ -26,6 +28,8 @@ type Options struct {
 	Evaluators map[string]Loader
 	// Try runs a GGUF file that has just been written. [files are not run]
 	Try Trier
+	// Check times the files of a finished run and checks their answers. [that is left out]
+	Check func(context.Context, payload.CheckFilesInput, payload.Reporter) (payload.Checked, error)
 }
 
 // WithDefaults returns the options with zero fields replaced by their defaults.

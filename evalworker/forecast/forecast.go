@@ -15,6 +15,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/evalworker/selftext"
+	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -37,7 +38,11 @@ const sampleTokens = 8
 
 // Measure measures how long a run will take on one block of the model, in some seconds.
 func Measure(ctx context.Context, h *host.Host, job jobs.Run) (Forecast, error) {
-	var out Forecast
+	return MeasureIn(ctx, h, job, inputs.Searched{})
+}
+
+// MeasureIn is [Measure] for a job whose space may be known.
+func MeasureIn(ctx context.Context, h *host.Host, job jobs.Run, searched inputs.Searched) (out Forecast, err error) {
 	s, err := h.Acquire(ctx, evaluator.Key{Ref: job.Model, Digest: job.ModelDigest, Numerics: evaluator.MustParseNumerics(job.Numerics), Evaluator: job.Evaluator})
 	if err != nil {
 		return out, err
@@ -52,6 +57,7 @@ func Measure(ctx context.Context, h *host.Host, job jobs.Run) (Forecast, error) 
 			return out, err
 		}
 	}
+	o.Searched = searched
 	r, need, err := o.Plan("", false)
 	if err != nil {
 		return out, err
@@ -93,8 +99,8 @@ func Measure(ctx context.Context, h *host.Host, job jobs.Run) (Forecast, error) 
 	}
 	// A file is compared with what it was written from.
 	out.Levels += time.Duration(2*score.CheckWindows*len(job.Files())) * each
-	var searched int64
-	out.Search, searched = searchTime(job, each)
+	var tokens int64
+	out.Search, tokens = searchTime(job, each)
 	if evaluator.InEngine(s.Config()) {
 		out.Refine = refineTime(job, o.Split.Calibration.Len(), each)
 	}
@@ -102,7 +108,7 @@ func Measure(ctx context.Context, h *host.Host, job jobs.Run) (Forecast, error) 
 	if job.Target != "" {
 		models = 4*results.TargetFinalists + results.RandomBaselines
 	}
-	share := results.TokenBudget(job, r.Space, o.Split.Calibration.Len(), searched/4) / int64(job.SeqLen) // most searches end early
+	share := results.TokenBudget(job, r.Space, o.Split.Calibration.Len(), tokens/4) / int64(job.SeqLen) // most searches end early
 	windows := o.Split.HeldOut.Len()
 	if r.Prepared.OnDemand() { // the levels of baselines are built for them
 		windows += results.BuiltTokens / job.SeqLen
@@ -165,9 +171,10 @@ func mostLevels(r *rundir.Run) (n int) {
 // so for another run, windows of random tokens take its place: any tokens take as long.
 func openText(s *evaluator.Slot, job jobs.Run) (o inputs.Opened, err error) {
 	o = inputs.Opened{Job: inputs.WithGeneral(job), Slot: s}
-	if o.Imatrix, err = inputs.ReadImatrix(job, ""); err != nil {
+	if o.Files, err = inputs.ReadFiles(job, ""); err != nil {
 		return o, err
 	}
+	o.Imatrix = o.Files[jobdir.Imatrix]
 	if o.Job.WritesText() {
 		o.Job.Text = inputs.WrittenText(s, job)
 	}

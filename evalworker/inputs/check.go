@@ -38,59 +38,71 @@ func Check(ctx context.Context, job jobs.Run, h *hub.Client) error {
 }
 
 // CheckOn is [Check] for a model that is open. It returns the space that the job searches.
-func CheckOn(ck *model.Checkpoint, job jobs.Run) (_ *search.Space, err error) {
+func CheckOn(ck *model.Checkpoint, job jobs.Run) (*search.Space, error) {
+	s, err := Search(ck, job)
+	return s.Space, err
+}
+
+// Searched is what [space.Of] returns for a job.
+type Searched struct {
+	*search.Space
+	Target search.Target
+}
+
+// Search is [CheckOn] with the target too, so that a forecast need not build the space again.
+func Search(ck *model.Checkpoint, job jobs.Run) (out Searched, err error) {
 	if c := ck.Config(); c.Listed() && job.Deployable != "" && job.Deployable != jobs.DeployableGGUF {
-		return nil, fault.Job("--deployable %s: %s is written as GGUF only", job.Deployable, c.Family())
+		return out, fault.Job("--deployable %s: %s is written as GGUF only", job.Deployable, c.Family())
 	}
 	if c := ck.Config(); c.Listed() && job.Space == jobs.SpaceDrop {
-		return nil, fault.Job("--space %s: no blocks can be left out of %s", job.Space, c.Family())
+		return out, fault.Job("--space %s: no blocks can be left out of %s", job.Space, c.Family())
 	}
 	if job.Heal != "" && ck.Config().Listed() && evaluator.InEngine(ck.Config()) {
-		return nil, fault.Job("--heal: %s cannot be fine-tuned", ck.Config().Family())
+		return out, fault.Job("--heal: %s cannot be fine-tuned", ck.Config().Family())
 	}
 	if job.Heal != "" && (!evaluator.InEngine(ck.Config()) || job.Evaluator == jobs.EvaluatorLlama) {
-		return nil, fault.Job("--heal: fine-tuning needs gradients, which llama.cpp does not give")
+		return out, fault.Job("--heal: fine-tuning needs gradients, which llama.cpp does not give")
 	}
 	if job.Heal != "" {
 		if err := training.Validate(job.Healing("", "")); err != nil {
-			return nil, healingError(err)
+			return out, healingError(err)
 		}
 	}
 	if job.Task != "" {
 		if _, _, err := task.Read(job.Task); err != nil {
-			return nil, err
+			return out, err
 		}
 	}
 	if _, err := WithoutImportance(ck, job); err != nil {
-		return nil, err
+		return out, err
 	}
 	var split corpus.Split
 	if job = WithGeneral(job); job.WritesText() { // it will be long enough
 		split.Search.Numbers = make([]int, max(1, TextOptions(job).Texts/4))
 	} else if split, _, _, err = corpus.ForRun(ck, job); err != nil {
-		return nil, err
+		return out, err
 	}
-	s, _, err := space.Of(ck, job)
+	s, target, err := space.Of(ck, job)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	if err := space.CheckTypes(s, job); err != nil {
-		return nil, fault.Mark(fault.ErrJob, err)
+		return out, fault.Mark(fault.ErrJob, err)
 	}
 	if job.Memory != "" {
 		if err := price.CheckSplit(ck, s, job); err != nil {
-			return nil, fault.Mark(fault.ErrJob, err)
+			return out, fault.Mark(fault.ErrJob, err)
 		}
 	}
 	r, err := rundir.New("", job, s)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	r.Prepared = rundir.Prepared{SeqLen: job.SeqLen, Search: split.Search.Numbers}
 	if err = r.CheckSearch(); err == nil {
 		err = checkSpeed(r, ck.Config())
 	}
-	return s, fault.Mark(fault.ErrJob, err)
+	return Searched{s, target}, fault.Mark(fault.ErrJob, err)
 }
 
 // CheckTemplate returns the error with which a model's chat template fails on the conversations of

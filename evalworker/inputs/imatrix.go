@@ -1,9 +1,7 @@
 package inputs
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,30 +24,8 @@ const ImatrixVersion = "imatrix/1"
 // ReadImatrix returns the content of the importance file of a job, nil if it names none. A run
 // that has begun has a copy in its folder, in case the file is gone.
 func ReadImatrix(job jobs.Run, folder string) (data []byte, err error) {
-	if job.Imatrix == "" {
-		return nil, nil
-	}
-	data, err = os.ReadFile(job.Imatrix)
-	if errors.Is(err, fs.ErrNotExist) && folder != "" {
-		if kept, e := os.ReadFile(filepath.Join(folder, jobdir.Imatrix)); e == nil {
-			data, err = kept, nil
-		}
-	}
-	if err != nil {
-		return nil, fault.Job("--imatrix: %w", err)
-	}
-	if digest := imatrixDigest(data); job.ImatrixDigest != "" && job.ImatrixDigest != digest {
-		return nil, jobs.ChangedSince("the importance file "+job.Imatrix, "run", folder)
-	}
-	return data, nil
-}
-
-// imatrixDigest returns the digest by which a run knows its importance file, empty for none.
-func imatrixDigest(data []byte) string {
-	if data == nil {
-		return ""
-	}
-	return durable.Digest(data)
+	files, err := ReadFiles(jobs.Run{Imatrix: job.Imatrix, ImatrixDigest: job.ImatrixDigest}, folder)
+	return files[jobdir.Imatrix], err
 }
 
 // parseImatrix reads the mean squares of each module's inputs from an importance file, with one
@@ -115,7 +91,7 @@ func ImatrixSquares(r *rundir.Run, c model.Config) (map[string][][]float64, erro
 	if err != nil {
 		return nil, fmt.Errorf("evalworker: %w", err)
 	}
-	if imatrixDigest(data) != r.Prepared.Imatrix {
+	if durable.Digest(data) != r.Prepared.Imatrix {
 		return nil, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s is not the importance file that the run began with", name))
 	}
 	squares, _, err := parseImatrix(name, data, c)

@@ -25,8 +25,10 @@ type Opened struct {
 	by            string          // what computes in its place; empty: nothing else
 	Split         corpus.Split
 	Text, HeldOut corpus.Source
-	domains       []corpus.Domain // of a text that was deleted; see recall
-	Imatrix       []byte          // content of the importance file; nil: none
+	domains       []corpus.Domain   // of a text that was deleted; see recall
+	Files         map[string][]byte // see [ReadFiles]
+	Imatrix       []byte            // the importance file among them; nil: none
+	Searched      Searched          // if the job has been checked already; zero: [Opened.Plan] builds the space
 }
 
 // Open reads the job of a folder and opens its model and text, which the model writes now if the
@@ -69,9 +71,10 @@ func Open(ctx context.Context, h *host.Host, folder string, report payload.Repor
 			return o, err
 		}
 	}
-	if o.Imatrix, err = ReadImatrix(job, folder); err != nil {
+	if o.Files, err = ReadFiles(job, folder); err != nil {
 		return o, err
 	}
+	o.Imatrix = o.Files[jobdir.Imatrix]
 	report(payload.Progress{Total: 1, Unit: "files", Note: "reading text"})
 	reading, err := readingOf(folder)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/space"
@@ -29,9 +30,11 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 	if err != nil {
 		return nil, nil, err
 	}
-	s, target, err := spaceOfRun(ck, o.Job, cmp.Or(before, new(rundir.Prepared)).Space)
-	if err != nil {
-		return nil, nil, err
+	s, target := o.Searched.Space, o.Searched.Target
+	if s == nil {
+		if s, target, err = spaceOfRun(ck, o.Job, cmp.Or(before, new(rundir.Prepared)).Space); err != nil {
+			return nil, nil, err
+		}
 	}
 	if r, err = rundir.New(folder, o.Job, s); err != nil {
 		return nil, nil, err
@@ -64,9 +67,7 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 		}
 		p.Bank = o.BankHeader(edition, all, middle...)
 		if o.Job.Rotate {
-			if p.Bank.Rotation, err = ck.Config().RotationBlock(); err != nil {
-				return nil, nil, fault.Job("--rotate: %w", err)
-			}
+			p.Bank.Rotation, _ = ck.Config().RotationBlock() // without one there is no space
 		}
 		if before != nil && before.Bank != nil {
 			p.Bank.Fold = before.Bank.Fold
@@ -86,13 +87,18 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 	return r, need, nil
 }
 
-// Pins returns what a run of the job over a space is pinned to, without task, target and bank.
+// Pins returns what a run of the job over a space is pinned to, without target and bank.
 func (o *Opened) Pins(s *search.Space) rundir.Prepared {
 	key, c := o.Slot.Key, o.Slot.Checkpoint.Config()
 	p := rundir.Prepared{
-		Model: key.Digest, Teacher: key.TeacherDigest, Text: o.Text.Digest, HeldOutText: o.HeldOut.Digest, Imatrix: imatrixDigest(o.Imatrix), SeqLen: o.Job.SeqLen, Numerics: o.Job.Numerics, Evaluator: cmp.Or(o.by, o.Slot.Computes()),
+		Model: key.Digest, Teacher: key.TeacherDigest, Text: o.Text.Digest, HeldOutText: o.HeldOut.Digest, SeqLen: o.Job.SeqLen, Numerics: o.Job.Numerics, Evaluator: cmp.Or(o.by, o.Slot.Computes()),
 		Calibration: o.Split.Calibration.Numbers, Search: o.Split.Search.Numbers, HeldOut: o.Split.HeldOut.Numbers, Reading: o.Text.Reading,
 		Space: s.Digest(), DenseBytes: level.DenseBytes * c.Parameters(), Vocab: c.Vocab,
+	}
+	for _, in := range o.Job.Inputs() {
+		if in.Kind == jobs.FileInput {
+			*p.Digests()[in.Key] = fileDigest(in.Key, o.Files[in.Copy])
+		}
 	}
 	switch {
 	case o.domains != nil:

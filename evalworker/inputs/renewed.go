@@ -5,12 +5,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/djherbis/times"
 
+	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/rundir"
-	"github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/evalworker/training"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
@@ -34,54 +35,46 @@ func Renewed(folder string, job jobs.Run) (now jobs.Run, changed []string, err e
 	if err != nil {
 		return job, nil, err
 	}
-	since := info.ModTime()
-	if job.Model != jobs.Builtin && !hub.IsRef(job.Model) && newer(job.Model, since) {
-		digest, err := modelDigest(job.Model)
-		if err != nil {
-			return job, nil, err
+	changed, err = renew(job.Inputs(), r.Prepared.Digests(), info.ModTime(), r.Prepared.Reading)
+	return job, changed, err
+}
+
+// renew gives their present digests to the inputs that no longer have those in was, by their keys,
+// and returns their paths. It reads only files that are newer than since.
+func renew(all []jobs.Input, was map[string]*string, since time.Time, reading corpus.Reading) (changed []string, err error) {
+	for _, in := range all {
+		path, names := *in.Path, []string{*in.Path}
+		if in.Kind == jobs.TextInput {
+			names = jobs.Texts(path)
 		}
-		if digest != r.Prepared.Model {
-			job.ModelDigest, changed = digest, append(changed, job.Model)
-		}
-	}
-	for _, text := range []struct {
-		name, was string
-		digest    *string
-	}{{job.Text, r.Prepared.Text, &job.TextDigest}, {job.HeldOutText, r.Prepared.HeldOutText, &job.HeldOutTextDigest}} {
-		recent := false
-		for _, name := range jobs.Texts(text.name) {
-			recent = recent || newer(name, since)
-		}
-		if text.name == "" || !recent {
+		isFile := path != "" && (in.Kind != jobs.ModelInput || path != jobs.Builtin && !hub.IsRef(path))
+		if !isFile || *was[in.Key] == "" || !slices.ContainsFunc(names, func(name string) bool { return newer(name, since) }) {
 			continue
 		}
-		source, err := r.Prepared.Reading.Read(text.name, "")
+		digest, err := digestOf(in, reading)
 		if err != nil {
-			return job, nil, err
+			return nil, err
 		}
-		if source.Digest != text.was {
-			*text.digest, changed = source.Digest, append(changed, text.name)
+		if digest != *was[in.Key] {
+			*in.Digest, changed = digest, append(changed, path)
 		}
 	}
-	if job.Task != "" && newer(job.Task, since) {
-		_, questions, err := task.Read(job.Task)
-		if err != nil {
-			return job, nil, err
-		}
-		if digest := task.Digest(questions); digest != r.Prepared.Task {
-			job.TaskDigest, changed = digest, append(changed, job.Task)
-		}
+	return changed, nil
+}
+
+// digestOf returns the digest of an input as it is now.
+func digestOf(in jobs.Input, reading corpus.Reading) (string, error) {
+	switch {
+	case in.Kind == jobs.ModelInput:
+		return modelDigest(*in.Path)
+	case in.Kind == jobs.TextInput:
+		source, err := reading.Read(*in.Path, "")
+		return source.Digest, err
+	case in.Key == "config":
+		return training.ConfigDigest(*in.Path)
 	}
-	if job.Imatrix != "" && newer(job.Imatrix, since) {
-		data, err := os.ReadFile(job.Imatrix)
-		if err != nil {
-			return job, nil, fault.Job("--imatrix: %w", err)
-		}
-		if digest := imatrixDigest(data); digest != r.Prepared.Imatrix {
-			job.ImatrixDigest, changed = digest, append(changed, job.Imatrix)
-		}
-	}
-	return job, changed, nil
+	data, err := readFile(in)
+	return fileDigest(in.Key, data), err
 }
 
 // Models returns the digests of the model and of the teacher that the run in a folder began with:
@@ -173,34 +166,12 @@ func RenewedTraining(folder string, job jobs.Training) (now jobs.Training, chang
 	if err != nil {
 		return job, nil, err
 	}
-	if job.Model != jobs.Builtin && !hub.IsRef(job.Model) && newer(job.Model, began.At) {
-		digest, err := modelDigest(job.Model)
-		if err != nil {
-			return job, nil, err
-		}
-		if digest != began.Model {
-			job.ModelDigest, changed = digest, append(changed, job.Model)
-		}
-	}
-	if job.Text != "" && began.Text != "" && newer(job.Text, began.At) {
-		source, err := began.Reading.Read(job.Text, "")
-		if err != nil {
-			return job, nil, err
-		}
-		if source.Digest != began.Text {
-			job.TextDigest, changed = source.Digest, append(changed, job.Text)
-		}
-	}
-	if job.Config != "" && began.Config != "" && newer(job.Config, began.At) {
-		digest, err := training.ConfigDigest(job.Config)
-		if err != nil {
-			return job, nil, err
-		}
-		if digest != began.Config {
-			job.ConfigDigest, changed = digest, append(changed, job.Config)
-		}
-	}
-	return job, changed, nil
+	changed, err = renew([]jobs.Input{
+		{Key: "model", Kind: jobs.ModelInput, Path: &job.Model, Digest: &job.ModelDigest},
+		{Key: "text", Kind: jobs.TextInput, Path: &job.Text, Digest: &job.TextDigest},
+		{Key: "config", Kind: jobs.FileInput, Path: &job.Config, Digest: &job.ConfigDigest},
+	}, map[string]*string{"model": &began.Model, "text": &began.Text, "config": &began.Config}, began.At, began.Reading)
+	return job, changed, err
 }
 
 // modelDigest returns the digest of the model at a path as it is now.

@@ -33,11 +33,9 @@ type inputPart struct {
 	root string // that folder, on the machine that has them
 }
 
-// inputsOf returns the values of a job's keys that name files.
-func inputsOf(job jobs.Run) map[string]string {
-	all := map[string]string{"model": job.Model, "teacher": job.Teacher, "text": job.Text, "held-out-text": job.HeldOutText, "task": job.Task, "imatrix": job.Imatrix}
-	maps.DeleteFunc(all, func(_, value string) bool { return !slices.ContainsFunc(jobs.Texts(value), filepath.IsAbs) })
-	return all
+// inputsOf returns the inputs of a job that name files of this machine.
+func inputsOf(job jobs.Run) []jobs.Input {
+	return slices.DeleteFunc(job.Inputs(), func(in jobs.Input) bool { return !slices.ContainsFunc(jobs.Texts(*in.Path), filepath.IsAbs) })
 }
 
 // describeInputs returns the inputs of a job with the digests of their files. Unless all is set,
@@ -45,10 +43,8 @@ func inputsOf(job jobs.Run) map[string]string {
 // folder.
 func (l *Link) describeInputs(ctx context.Context, job jobs.Run, all bool) (map[string]input, error) {
 	inputs := map[string]input{}
-	for key, value := range inputsOf(job) {
-		in := input{Value: value}
-		isModel := key == "model" || key == "teacher"
-		names := jobs.Texts(value)
+	for _, of := range inputsOf(job) {
+		key, in, isModel, names := of.Key, input{Value: *of.Path}, of.Kind == jobs.ModelInput, jobs.Texts(*of.Path)
 		if !isModel && !all {
 			names = nil
 		}

@@ -115,8 +115,8 @@ func (l *Link) own(ctx context.Context, folder string, h Header, entries int) (*
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.places = places{"folder": folder, "bank": job.Bank}
-	for key, value := range inputsOf(job.Named(folder)) {
-		r.places[key] = value
+	for _, in := range inputsOf(job.Named(folder)) {
+		r.places[in.Key] = *in.Path
 	}
 	if r.journal.Name == h.Name && r.journal.next >= entries {
 		return r, nil

@@ -26,6 +26,16 @@ func AddChecks(folder string, more map[string]report.Check) error {
 	return addByModel(folder, jobdir.Checks, more)
 }
 
+// ForgetCheck removes the check of a model whose weights have changed.
+func ForgetCheck(folder, id string) error {
+	all, _ := ReadChecks(folder) // a damaged file shows none
+	if _, ok := all[id]; !ok {
+		return nil
+	}
+	delete(all, id)
+	return storeByModel(folder, jobdir.Checks, all)
+}
+
 // ReadTimings returns how fast the files of a run have run, by the ids of their models, as far as
 // they have been timed.
 func ReadTimings(folder string) (map[string]report.Timing, error) {
@@ -55,6 +65,11 @@ func addByModel[T any](folder, name string, more map[string]T) error {
 		return err
 	}
 	maps.Copy(all, more)
+	return storeByModel(folder, name, all)
+}
+
+// storeByModel writes such a file, and the report that shows it.
+func storeByModel[T any](folder, name string, all map[string]T) error {
 	if err := durable.Write(filepath.Join(folder, name), durable.EncodeJSON(all)); err != nil {
 		return err
 	}

@@ -82,13 +82,15 @@ func (r *Run) inputs() []input {
 	if p.Bank != nil {
 		operators = p.Bank.Operators
 	}
-	list := []input{
-		{"the model", p.Model, r.Job.Model}, {"the text", p.Text, r.Job.Text}, {"the held-out text", p.HeldOutText, r.Job.HeldOutText},
-		{"the task", p.Task, r.Job.Task}, {"the importance file", p.Imatrix, r.Job.Imatrix},
+	var list []input
+	for _, in := range r.Job.Inputs() {
+		list = append(list, input{in.What, *p.Digests()[in.Key], *in.Path})
+	}
+	list = append(list, []input{
 		{what: "seq-len", value: fmt.Sprint(p.SeqLen)}, {what: "numerics", value: p.Numerics},
 		{what: "windows to calibrate, search and test on", value: fmt.Sprint(len(p.Calibration), len(p.Search), len(p.HeldOut))},
 		{what: "the space", value: r.Space.Kind}, {what: "the number of units", value: fmt.Sprint(len(r.Space.Units))},
-	}
+	}...)
 	each := func(what string, format func(search.Choice) string) {
 		for _, u := range r.Space.Units {
 			var levels []string

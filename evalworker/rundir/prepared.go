@@ -41,6 +41,11 @@ type Prepared struct {
 	Vocab      int    `json:"vocab"`            // size of the vocabulary
 }
 
+// Digests returns the digest of each of [jobs.Run.Inputs], by its key.
+func (p *Prepared) Digests() map[string]*string {
+	return map[string]*string{"model": &p.Model, "teacher": &p.Teacher, "text": &p.Text, "held-out-text": &p.HeldOutText, "task": &p.Task, "imatrix": &p.Imatrix}
+}
+
 // ComputedBy identifies how the run's scores are computed.
 func (p Prepared) ComputedBy() string {
 	if p.Evaluator == "" {

@@ -242,8 +242,12 @@ func (k Kind) checkOut(folder string, models []string) error {
 	return nil
 }
 
-// Create makes the folder of a job with its id and, by write, its file.
-func (p Location) Create(write func() error) error {
+// Create makes a job findable by its id and, unless it has one, makes its folder, with its id and,
+// by write, its file.
+func (cat *Catalog) Create(p Location, write func() error) error {
+	if err := cat.RegisterRun(p.ID, p.Folder); err != nil || p.Exists {
+		return err
+	}
 	if err := os.MkdirAll(p.Folder, 0o755); err != nil {
 		return err
 	}

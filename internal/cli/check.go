@@ -80,7 +80,7 @@ func (s *session) check(ctx context.Context, args []string, cf resolve.CheckOpti
 		return err
 	}
 	if run != nil && cf.Teacher == run.original() {
-		s.keepChecks(run.folder, r)
+		s.resolver.KeepChecks(run.folder, r)
 	}
 	if s.JSON {
 		err = s.PrintJSON(r)

@@ -6,13 +6,9 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/front"
-	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/internal/resolve"
-	"github.com/paretopress/paretopress/internal/ui"
-	"github.com/paretopress/paretopress/report"
 )
 
 // checkedRun is a run whose files are checked.
@@ -60,25 +56,4 @@ func (s *session) checkedRun(args []string, teacher bool) (run *checkedRun, file
 		return nil, nil, fault.Usage("run %s writes no file: export a point, and check that with --teacher", args[0])
 	}
 	return &checkedRun{folder, job}, files, nil
-}
-
-// keepChecks puts the results for a run's own files into its report. The check has its result even if
-// that fails.
-func (s *session) keepChecks(folder string, r resolve.CheckReport) {
-	f, err := front.Read(folder)
-	checks := map[string]report.Check{}
-	for _, file := range r.Files {
-		path, _ := filepath.Abs(file.Path) // a path that cannot be made absolute is none of the run's
-		at := slices.IndexFunc(f.Files, func(own front.File) bool { return filepath.Join(folder, own.Path) == path })
-		if at < 0 || !file.Ran() {
-			continue
-		}
-		checks[f.Files[at].ID] = report.Check{Passed: file.Passed, Verdict: file.Verdict, Runtime: file.Runtime, Lines: file.Lines()}
-	}
-	if err == nil && len(checks) > 0 {
-		err = results.AddChecks(folder, checks)
-	}
-	if err != nil {
-		s.Say("warning the report lacks this check: %s", ui.OneLine(err))
-	}
 }

@@ -36,9 +36,8 @@ type session struct {
 	launcher *launch.Launcher
 	printer  *summary.Printer
 
-	Args    []string
-	Stdin   io.Reader
-	noCheck bool // a run does not check the answers of its files
+	Args  []string
+	Stdin io.Reader
 }
 
 // ErrTerminated is the cause with which the caller of [Run] cancels its context for SIGTERM.

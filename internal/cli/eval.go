@@ -35,7 +35,7 @@ question, choices and answer (an index from 0 or a letter) on each line, or the 
 WinoGrande or MMLU.`,
 		Args: runAndPoint,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			args, err := s.subject(cmd, args)
+			args, err := s.subject(cmd, args, &in.Model)
 			if err != nil {
 				return err
 			}

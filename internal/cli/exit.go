@@ -8,12 +8,13 @@ import (
 
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/launch"
+	"github.com/paretopress/paretopress/internal/publish"
 	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/workflows"
 )
 
 // Exit codes that scripts rely on. [exitCode] decides which one an error gets; a new one needs its
-// row in exitCodes and in docs/reliability.md.
+// row in exitCodes and in docs/troubleshooting.md.
 const (
 	exitOK          = 0
 	exitFailed      = 1
@@ -38,9 +39,6 @@ var exitCodes = []struct {
 	{exitInterrupted, "interrupted by Ctrl-C or SIGTERM; worker and server end with 0 on SIGTERM"},
 }
 
-// errNothingNew ends a command that had nothing to do, where scripts need to know that.
-var errNothingNew = errors.New("nothing new")
-
 // exitCode returns the exit code for the error that ended a command in ctx.
 func exitCode(ctx context.Context, err error) int {
 	switch {
@@ -52,7 +50,7 @@ func exitCode(ctx context.Context, err error) int {
 		return exitUsage
 	case errors.Is(err, fault.ErrChanged) || workflows.Changed(err):
 		return exitChanged
-	case errors.Is(err, errNothingNew):
+	case errors.Is(err, publish.ErrNothingNew):
 		return exitNothingNew
 	case launch.MayPass(err):
 		return exitLater

@@ -60,7 +60,7 @@ calibrated on.`,
 			if s.launcher.Brought.File != "" {
 				return s.exportBrought(in)
 			}
-			if args, err = s.subject(cmd, args); err != nil {
+			if args, err = s.subject(cmd, args, &in.Model); err != nil {
 				return err
 			}
 			if importance != "" {
@@ -78,7 +78,7 @@ calibrated on.`,
 				}
 				in.Point, in.Model = args[1], ""
 				return s.launcher.WithLevels(cmd.Context(), in.Folder, in.Point, func() error { return s.export(cmd.Context(), in) })
-			case !cmd.Flags().Changed("model"):
+			case in.Model == "":
 				return fault.Usage("nothing to export: give a run and a point of it, or --model")
 			}
 			return s.export(cmd.Context(), in)

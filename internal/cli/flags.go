@@ -47,14 +47,11 @@ func modelArgument(cmd *cobra.Command, args []string) error {
 	case cmd.Flags().Changed("model"):
 		return fault.Usage("--model is given as %q and as the argument %q; it takes one value", cmd.Flags().Lookup("model").Value, args[0])
 	}
-	return cmd.Flags().Set("model", args[0])
+	return nil
 }
 
 // bareUnit matches the unit of a size that has a space before it.
 var bareUnit = regexp.MustCompile(`(?i)^[kmg]i?b$`)
-
-// commaFloat matches the error of a flag whose number has a comma for the point.
-var commaFloat = regexp.MustCompile(`^invalid argument "([0-9]+),([0-9]+)" for "(?:-., )?(--[a-z-]+)" flag: strconv.ParseFloat`)
 
 // unknownFlag returns the error for a flag that a command does not have, with those that are most
 // like it.
@@ -89,25 +86,25 @@ func flagError(cmd *cobra.Command, err error) error {
 		}
 		return unknownFlag(cmd, name)
 	}
-	if m := commaFloat.FindStringSubmatch(err.Error()); m != nil {
-		return fault.Usage("%s: %s,%s has a decimal comma, want a point as in %s.%s", m[3], m[1], m[2], m[1], m[2])
+	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok {
+		return fault.AsUsage(err)
 	}
-	if m := badValue.FindStringSubmatch(err.Error()); m != nil {
-		flag, value, why := m[2], m[1], m[3]
-		switch {
-		case strings.HasPrefix(why, value), strings.HasPrefix(why, strings.Trim(value, `"`)+" "): // which says it all
-			return fault.Usage("%s: %s", flag, why)
-		case strings.HasPrefix(why, "strconv.ParseInt"), strings.HasPrefix(why, "strconv.ParseUint"):
-			return fault.Usage("%s: %s is not a whole number", flag, value)
-		case strings.HasPrefix(why, "strconv.ParseFloat"):
-			return fault.Usage("%s: %s is not a number", flag, value)
-		}
+	key, value := bad.GetFlag().Name, bad.GetValue()
+	number, ok := errors.AsType[*strconv.NumError](err)
+	_, notWithPoint := strconv.ParseFloat(strings.Replace(value, ",", ".", 1), 64)
+	switch {
+	case !ok:
+		return fault.BadSetting(key, "%w", bad.Unwrap())
+	case number.Func == "ParseBool":
+		return fault.BadSetting(key, "%q is neither true nor false", value)
+	case number.Func != "ParseFloat":
+		return fault.BadSetting(key, "%q is not a whole number", number.Num)
+	case strings.Contains(value, ",") && notWithPoint == nil:
+		return fault.BadSetting(key, "%s has a decimal comma, want a point as in %s", value, strings.Replace(value, ",", ".", 1))
 	}
-	return fault.AsUsage(err)
+	return fault.BadSetting(key, "%q is not a number", value)
 }
-
-// badValue matches the error of a flag that does not take its value.
-var badValue = regexp.MustCompile(`^invalid argument (".*") for "(?:-., )?(--[a-z-]+)" flag: (.*)$`)
 
 // fraction is the value of a flag that takes percentages as well.
 type fraction struct{ pflag.Value }

@@ -28,7 +28,7 @@ func (sf *startFlags) portFlags(f *pflag.FlagSet) {
 	f.IntVar(&sf.ports.UI, "ui-port", 0, "port of the embedded UI (0: a free one)")
 }
 
-// requestOf returns the request that the flags of a command and its job's file make.
+// requestOf returns the request that the flags of a command, its arguments and its job's file make.
 func requestOf[J resolve.Job](flags *pflag.FlagSet, sf startFlags) (resolve.Request[J], error) {
 	file, err := resolve.ReadJobFile(sf.file)
 	if err != nil {
@@ -39,8 +39,11 @@ func requestOf[J resolve.Job](flags *pflag.FlagSet, sf startFlags) (resolve.Requ
 	return r, err
 }
 
-// settingsOf returns the given flags whose names want accepts.
+// settingsOf returns the given flags whose names want accepts, and the model if that is an argument.
 func settingsOf(flags *pflag.FlagSet, want func(key string) bool) (all []resolve.Setting) {
+	if flags.NArg() > 0 {
+		all = append(all, resolve.Setting{Key: "model", Value: flags.Arg(0)})
+	}
 	flags.Visit(func(f *pflag.Flag) {
 		if want(f.Name) {
 			all = append(all, resolve.Setting{Key: f.Name, Value: textOf(f)})

@@ -276,5 +276,5 @@ func (s *session) jobWatch(ctx context.Context, b *launch.Backend, id string) er
 	if row, err := catalog.ReadRow(id, st.Folder); err == nil && row.State == catalog.StateQuick && s.printer.QuickResult(p) {
 		return nil
 	}
-	return s.finishRun(ctx, p, b, 0)
+	return s.printRun(ctx, p, b, 0)
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,14 +11,17 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/paretopress/paretopress"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/devserver"
+	"github.com/paretopress/paretopress/internal/modeltest"
 )
 
 // TestLibraryWritesTheSame compares the command with the library, by itself and as a workflow.
 func TestLibraryWritesTheSame(t *testing.T) {
 	t.Parallel()
-	job := paretopress.Job{Size: "2.4MB", Settings: map[string]string{"seq-len": "64", "max-windows": "32", "calibration-tokens": "1024", "types": "q4_0,q5_0"}}
-	args := []string{"run", "--size", job.Size}
+	model, text := modeltest.Chat(t)
+	job := paretopress.Job{Settings: map[string]string{"model": model, "text": text, "target": "bpw=5", "seq-len": "64", "types": "q4_0,q8_0"}}
+	args := []string{"run", "--no-check=false"}
 	for key, value := range job.Settings {
 		args = append(args, "--"+key, value)
 	}
@@ -30,8 +34,15 @@ func TestLibraryWritesTheSame(t *testing.T) {
 	require.NoError(t, err)
 	defer c.Close()
 	for _, on := range []client.Client{nil, c} {
-		got, err := paretopress.Compress(t.Context(), job, paretopress.Options{Data: t.TempDir(), Client: on})
+		ctx, cancel := context.WithCancel(t.Context())
+		o := paretopress.Options{Data: t.TempDir(), Client: on, Progress: func(paretopress.Progress) { cancel() }}
+		if got, err := paretopress.Compress(ctx, job, o); err != nil { // unless a workflow was faster than the first question
+			require.ErrorIs(t, err, context.Canceled)
+			require.Equal(t, on == nil, catalog.Interrupted(got.Folder), "a server would halt a workflow whose folder says so")
+		}
+		got, err := paretopress.Compress(t.Context(), job, o)
 		require.NoError(t, err)
+		require.Equal(t, want["answers"].([]any)[0].(map[string]any)["check"].(map[string]any)["verdict"], got.Files[0].Check.Verdict)
 		require.Equal(t, want["run"], got.ID)
 		for key, path := range map[string]string{"file": got.Files[0].Path, "front": filepath.Join(got.Folder, "front.json")} {
 			a, err := os.ReadFile(want[key].(string))

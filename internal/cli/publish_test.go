@@ -15,6 +15,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/hub/hubtest"
 	"github.com/paretopress/paretopress/internal/modeltest"
+	"github.com/paretopress/paretopress/internal/publish"
 )
 
 // publishHub returns a hub with a tiny model as o/tiny, the model's files, and an environment with
@@ -45,7 +46,7 @@ func TestPublish(t *testing.T) {
 		t.Fatal(err)
 	}
 	command := []string{"publish", "hf:o/tiny", "--out", out, "--text", text, "--numerics", "exact", "--json"}
-	publish := func(code int, more ...string) (r publishReport) {
+	publish := func(code int, more ...string) (r publish.Result) {
 		t.Helper()
 		res := call(t, env, append(command, more...)...)
 		if err := json.Unmarshal([]byte(res.out), &r); err != nil || res.code != code {

@@ -1,14 +1,12 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/launch"
@@ -56,6 +54,9 @@ the command starts its own.`,
 			if r.Files, r.Away = !r.File, detach && s.launcher.Store != ""; flags.Changed("quick") {
 				r.Quick = &quick
 			}
+			if !flags.Changed("no-check") {
+				r.NoCheck = s.JSON && !detach
+			}
 			return s.run(cmd.Context(), r, launch.Order{Ports: sf.ports, Detach: detach})
 		},
 	}
@@ -72,7 +73,7 @@ the command starts its own.`,
 	s.teamFlags(f)
 	f.BoolVar(&r.Force, "force", false, "compress a model even if it fits into --size or --memory as it is")
 	f.BoolVar(&sf.Dry, "dry-run", false, "print the job, how long it will take and the disk space it needs, and stop; weights on the hub are not downloaded")
-	f.BoolVar(&s.noCheck, "no-check", false, "do not check at the end whether the files answer as the original does; --quick and --json do not either")
+	f.BoolVar(&r.NoCheck, "no-check", false, "do not time the files at the end, nor check whether they answer as the original does (default with --quick, and with --json unless the job is detached)")
 	f.BoolVarP(&s.printer.Verbose, "verbose", "v", false, "end with the tables of all measured models, as front prints them, in place of three lines")
 	memoryFlags(f, &s.resolver.Cache)
 	s.llamaFlag(f)
@@ -97,25 +98,13 @@ func (s *session) run(ctx context.Context, r resolve.RunRequest, o launch.Order)
 	})
 }
 
-// printRun is the [runEnd] of the command run.
+// printRun prints the result of a run. b is nil unless this command has followed it.
 func (s *session) printRun(ctx context.Context, p resolve.RunPlan, b *launch.Backend, took time.Duration) error {
-	if f, err := front.Read(p.Folder); err == nil && b != nil && (p.Job.OnDevice() || !p.Quick && !s.noCheck) {
-		s.timeFiles(ctx, p, f)
-	}
 	if p.Quick && s.printer.QuickResult(p) {
 		return nil
 	}
-	return s.finishRun(ctx, p, b, took)
-}
-
-// finishRun prints the result of a run.
-func (s *session) finishRun(ctx context.Context, p resolve.RunPlan, b *launch.Backend, took time.Duration) error {
-	result, err := s.launcher.WithFiles(ctx, p.Folder)
-	if err != nil {
+	if _, err := s.launcher.WithFiles(ctx, p.Folder); err != nil {
 		return err
 	}
-	if b != nil && !s.JSON && !s.noCheck {
-		s.checkAfter(ctx, p, result)
-	}
-	return cmp.Or(s.printer.PrintResult(ctx, p, b, took), ctx.Err())
+	return s.printer.PrintResult(p, b, took)
 }

@@ -24,8 +24,8 @@ func runAndPoint(cmd *cobra.Command, args []string) error {
 }
 
 // subject returns the run and the point that arguments name: of a run alone, the search's answer. A
-// model as the only argument becomes --model, and nothing is returned.
-func (s *session) subject(cmd *cobra.Command, args []string) ([]string, error) {
+// model as the only argument is put into model, and nothing is returned.
+func (s *session) subject(cmd *cobra.Command, args []string, model *string) ([]string, error) {
 	if len(args) != 1 {
 		return args, nil
 	}
@@ -39,7 +39,9 @@ func (s *session) subject(cmd *cobra.Command, args []string) ([]string, error) {
 		}
 		return nil, fault.Usage("there is no run %s (paretopress jobs list shows them; give the folder of one that was moved), and %s", name, resolve.Absent(name))
 	}
-	return nil, modelArgument(cmd, args)
+	err := modelArgument(cmd, args)
+	*model = name
+	return nil, err
 }
 
 // pointOf returns the folder of a run that is given with a point, which leave no room for the flags

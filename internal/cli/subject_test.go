@@ -31,10 +31,10 @@ func TestSubject(t *testing.T) {
 		{args: []string{"a-ran"}, model: jobs.Builtin, err: "there is no run a-ran (paretopress jobs list shows them; give the folder of one that was moved), and there is no file"},
 		{args: []string{filepath.Join(s.catalog.Data, "x.gguf")}, model: jobs.Builtin, err: "no file or folder"},
 	} {
-		cmd := s.evalCommand()
-		got, err := s.subject(cmd, test.args)
-		if !slices.Equal(got, test.want) || cmd.Flag("model").Value.String() != test.model {
-			t.Errorf("%q: %q and --model %s, want %q and %s", test.args, got, cmd.Flag("model").Value, test.want, test.model)
+		model := jobs.Builtin
+		got, err := s.subject(s.evalCommand(), test.args, &model)
+		if !slices.Equal(got, test.want) || model != test.model {
+			t.Errorf("%q: %q and --model %s, want %q and %s", test.args, got, model, test.want, test.model)
 		}
 		if (err == nil) != (test.err == "") || err != nil && !strings.Contains(err.Error(), test.err) {
 			t.Errorf("%q: %v, want %q", test.args, err, test.err)

@@ -25,7 +25,7 @@ nothing but the server's address and the store.`,
 	}
 	f := cmd.Flags()
 	f.IntVar(&slots, "workers", 1, "evaluations at once in this process")
-	f.IntVar(&threads, "threads", runtime.GOMAXPROCS(0), "threads, shared by the evaluations")
+	f.IntVar(&threads, "threads", runtime.GOMAXPROCS(0), "threads, shared by the evaluations; by default one for each CPU")
 	f.BoolVar(&wait, "wait", false, "wait for a server that does not answer yet, as when a machine starts")
 	daemonFlags(cmd, d)
 	memoryFlags(f, &s.resolver.Cache)

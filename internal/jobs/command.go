@@ -22,7 +22,9 @@ func (j Run) Key() ([]byte, error) {
 // CommandLine returns the command that starts the same work, for a POSIX shell on every system:
 // cards keep it, and are recognized by it.
 func (j Run) CommandLine() (string, error) {
-	j.ModelDigest, j.TeacherDigest, j.TextDigest, j.HeldOutTextDigest, j.TaskDigest, j.ImatrixDigest = "", "", "", "", "", ""
+	for _, in := range j.Inputs() {
+		*in.Digest = ""
+	}
 	key, err := j.Key()
 	if err != nil {
 		return "", err

@@ -207,9 +207,9 @@ func UserFiles(folder string) (names []string) {
 	if err != nil || !j.WritesText() {
 		names = append(names, jobdir.Text)
 	}
-	for _, input := range [][2]string{{jobdir.Task, j.Task}, {jobdir.Imatrix, j.Imatrix}} {
-		if name, source := input[0], input[1]; source == "" || durable.Covers(filepath.Join(folder, name), source) != "" {
-			names = append(names, name)
+	for _, in := range j.Inputs() {
+		if in.Copy != "" && (*in.Path == "" || durable.Covers(filepath.Join(folder, in.Copy), *in.Path) != "") {
+			names = append(names, in.Copy)
 		}
 	}
 	return names

@@ -11,7 +11,6 @@ import (
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/serviceerror"
 
-	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/codec"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -74,8 +73,7 @@ func (ln *Launcher) detachEarly(ctx context.Context, r resolve.RunRequest) (bool
 	if err != nil {
 		return false, err
 	}
-	in := ln.hostedInput(ctx, b, journal, id, job)
-	in.Quick = r.IsQuick()
+	in := ln.hostedInput(ctx, b, journal, r.PlanOf(id, job))
 	if err := ln.startHosted(ctx, b, in); err != nil {
 		return false, err
 	}
@@ -148,8 +146,7 @@ func (ln *Launcher) detachFolder(ctx context.Context, p resolve.RunPlan) error {
 	if err != nil {
 		return err
 	}
-	in := ln.hostedInput(ctx, b, journal, p.ID, p.Job)
-	in.Quick = p.Quick
+	in := ln.hostedInput(ctx, b, journal, p)
 	if _, err := workflows.StartAnew(ctx, b.Client, in); err != nil {
 		return err
 	}
@@ -157,9 +154,9 @@ func (ln *Launcher) detachFolder(ctx context.Context, p resolve.RunPlan) error {
 }
 
 // hostedInput returns the input of the workflow of a run whose folder is a journal in the store.
-func (ln *Launcher) hostedInput(ctx context.Context, b *Backend, journal, id string, job jobs.Run) payload.RunInput {
-	in := evalworker.RunInput(payload.HostedPrefix+journal, id, job)
-	in.Target = catalog.TargetOf(job)
+func (ln *Launcher) hostedInput(ctx context.Context, b *Backend, journal string, p resolve.RunPlan) payload.RunInput {
+	in := p.Input()
+	in.Folder, in.Target = payload.HostedPrefix+journal, catalog.TargetOf(p.Job)
 	in.Store, in.Attributes, in.Tuning = ln.storeAddress(), ln.Attributes(ctx, b), ln.Tuning()
 	in.Tuning.Queues = payload.Queues{Home: workflows.HostQueue(ln.Remote.Store.ID()), Pool: workflows.PoolQueue(ln.Remote.Store.ID())}
 	return in
@@ -216,8 +213,8 @@ func (ln *Launcher) takeOver(ctx context.Context, b *Backend, j workflows.Job) (
 	if job.SpeedCommand != "" {
 		return in, errNoCommands
 	}
-	in = ln.hostedInput(ctx, b, journal, j.ID, job)
-	in.Quick = j.Run.Quick && j.Status != enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED
+	quick := j.Run.Quick && j.Status != enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED
+	in = ln.hostedInput(ctx, b, journal, resolve.RunRequest{Quick: &quick}.PlanOf(j.ID, job))
 	if t := j.Run.Tuning; j.Run.Folder != "" { // the server knows it
 		in.Tuning.Key, in.Tuning.Team, in.Tuning.Weight = t.Key, t.Team, t.Weight
 	} else if h, err := ln.Remote.Header(ctx, journal); err == nil {

@@ -86,13 +86,8 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 		}
 		return fault.Usage("%s holds an unfinished %s of this job; add --resume to continue it", p.Folder, k.Name)
 	}
-	if err := ln.Catalog.RegisterRun(p.ID, p.Folder); err != nil {
+	if err := ln.Catalog.Create(p, do.Write); err != nil {
 		return err
-	}
-	if !p.Exists {
-		if err := p.Create(do.Write); err != nil {
-			return err
-		}
 	}
 	if err := do.Start(b); err != nil {
 		if ctx.Err() != nil { // it may have been started

@@ -38,7 +38,7 @@ func (ln *Launcher) intake(ctx context.Context, b *Backend, ask payload.IntakeIn
 	if err != nil {
 		return in, err
 	}
-	in = ln.hostedInput(ctx, b, journal, ask.ID, job)
+	in = ln.hostedInput(ctx, b, journal, r.PlanOf(ask.ID, job))
 	in.Quick, in.Tuning.Key = sub.Quick || ask.Run.Quick, ask.Run.Tuning.Key
 	return in, nil
 }

@@ -2,6 +2,7 @@ package modeltest
 
 import (
 	"encoding/json"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -92,4 +93,17 @@ func Prose(n int) []byte {
 		b.WriteString(words[rng.IntN(len(words))] + " ")
 	}
 	return []byte(b.String()[:n])
+}
+
+// Chat returns the folder of a tiny model with a chat template, and a file with a text for it of
+// some 30 windows of 64 tokens.
+func Chat(t testing.TB) (folder, text string) {
+	t.Helper()
+	folder = FolderOf(t, Model{Layers: 3, Hidden: 32, Heads: 4, KVHeads: 2, HeadDim: 8, FFN: 64, Config: map[string]any{"max_position_embeddings": 128}})
+	text = filepath.Join(t.TempDir(), "text")
+	template := `{% for m in messages %}{{ m.role }}: {{ m.content }}{% endfor %}`
+	if err := errors.Join(os.WriteFile(filepath.Join(folder, "chat_template.jinja"), []byte(template), 0o644), os.WriteFile(text, Prose(4096), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	return folder, text
 }

@@ -24,7 +24,7 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	if p.Job.Memory != "" && p.Job.Context == "" {
 		rs.Say("context %d tokens; --context gives another", p.Job.ContextTokens(ck.Config().MaxPositions))
 	}
-	on := CheckSizes(p.Job, ck, p.Space)
+	on := CheckSizes(p.Job, ck, p.Searched.Space)
 	for _, remark := range on.Remarks {
 		rs.Say("%s", remark)
 	}
@@ -51,7 +51,7 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	if rs.stored() != nil && rs.Site.Elsewhere() { // nobody knows how fast the workers are that there will be
 		return nil
 	}
-	f, err := rs.Forecast(ctx, p.Job)
+	f, err := rs.Forecast(ctx, p)
 	if err != nil {
 		return err
 	}

@@ -148,15 +148,15 @@ func (rs *Resolver) timesIn(ctx context.Context, folder string) string {
 	if folder == "" {
 		return ""
 	}
-	if begun, err := jobs.ReadRun(folder); err == nil && rs.ThreadsFor(ctx, begun) == LlamaThreads() {
+	if begun, err := jobs.ReadRun(folder); err == nil && rs.threadsFor(ctx, begun) == LlamaThreads() {
 		return begun.Device
 	}
 	return ""
 }
 
-// ThreadsFor returns the number of threads of a job's device if llama.cpp finds that device here,
+// threadsFor returns the number of threads of a job's device if llama.cpp finds that device here,
 // and otherwise 0.
-func (rs *Resolver) ThreadsFor(ctx context.Context, job jobs.Run) int {
+func (rs *Resolver) threadsFor(ctx context.Context, job jobs.Run) int {
 	t, err := job.DeviceTable()
 	if err != nil || t.Device == "" {
 		return 0

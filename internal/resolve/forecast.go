@@ -5,18 +5,17 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/forecast"
-	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/internal/ui"
 )
 
-// Forecast measures how long a job will take here.
-func (rs *Resolver) Forecast(ctx context.Context, job jobs.Run) (forecast.Forecast, error) {
-	w := evalworker.NewWorkbench(rs.Options())
-	defer func() { _ = w.Close() }() // opened for reading only
-	return w.Forecast(ctx, job)
+// Forecast measures how long a run will take here.
+func (rs *Resolver) Forecast(ctx context.Context, p RunPlan) (forecast.Forecast, error) {
+	h := host.New(rs.Options())
+	defer func() { _ = h.Close() }() // opened for reading only
+	return forecast.MeasureIn(ctx, h, p.Job, p.Searched)
 }
 
 // ForecastSeconds holds the durations of a forecast in seconds. The first file is there after Text

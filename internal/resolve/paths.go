@@ -24,15 +24,18 @@ type pathSetting struct {
 // AbsoluteJob makes the paths of a run absolute. read says that its texts and its questions are yet
 // to be read, and so must exist.
 func AbsoluteJob(job *jobs.Run, read bool) error {
-	return absolutePaths(pathSetting{"model", &job.Model, true}, pathSetting{"teacher", &job.Teacher, true}, pathSetting{"text", &job.Text, read},
-		pathSetting{"held-out-text", &job.HeldOutText, read}, pathSetting{"task", &job.Task, read}, pathSetting{"imatrix", &job.Imatrix, read}, pathSetting{"bank", &job.Bank, false})
+	var paths []pathSetting
+	for _, in := range job.Inputs() {
+		paths = append(paths, pathSetting{in.Key, in.Path, read || in.Kind == jobs.ModelInput})
+	}
+	return absolutePaths(append(paths, pathSetting{"bank", &job.Bank, false})...)
 }
 
 // absolutePaths makes paths absolute, except references to models that are no paths, which are for
 // fetchModels.
 func absolutePaths(paths ...pathSetting) (err error) {
 	for _, p := range paths {
-		isModel := p.Key == "model" || p.Key == "teacher"
+		isModel := slices.Contains(jobs.InputKeys(jobs.ModelInput), p.Key)
 		if *p.Path == "" || isModel && (*p.Path == jobs.Builtin || hub.IsRef(hub.Find(*p.Path))) {
 			continue
 		}
@@ -40,7 +43,7 @@ func absolutePaths(paths ...pathSetting) (err error) {
 			return fault.BadSetting(p.Key, "%s", Absent(*p.Path))
 		}
 		parts := []string{*p.Path}
-		if p.Key == "text" || p.Key == "held-out-text" {
+		if slices.Contains(listKeys, p.Key) {
 			parts = jobs.Texts(*p.Path)
 		}
 		for i, part := range parts {
@@ -62,10 +65,11 @@ func absolutePaths(paths ...pathSetting) (err error) {
 }
 
 // PathKeys are the names of all flags, and so keys of job files, whose values are paths.
-var PathKeys = []string{"data", "file", "out", "bank", "model", "teacher", "text", "held-out-text", "task", "prompts", "device", "config", "delta", "subnets", "tensor-types", "imatrix", "importance-from", "llama", "store", "plot", "png", "svg", "csv", "mmproj"}
+var PathKeys = append(jobs.InputKeys(jobs.ModelInput, jobs.TextInput, jobs.FileInput),
+	"data", "file", "out", "bank", "prompts", "device", "config", "delta", "subnets", "tensor-types", "importance-from", "llama", "store", "plot", "png", "svg", "csv", "mmproj")
 
 // listKeys are the path flags that can have several paths, with commas between them.
-var listKeys = []string{"text", "held-out-text"}
+var listKeys = jobs.InputKeys(jobs.TextInput)
 
 // AtHome returns the value of a setting with ~ at the beginning of its paths, if it has any,
 // replaced by the home folder.

@@ -33,11 +33,12 @@ type Plan[J Job] struct {
 // force.
 type RunPlan struct {
 	Plan[jobs.Run]
-	Space  *search.Space // of a new run, once it has been checked
-	Resume bool          // it goes on where it stood
-	Quick  bool          // it ends with its first answer
-	Force  bool          // as in its request
-	named  string        // the same
+	Searched inputs.Searched // of a new run, once it has been checked
+	Resume   bool            // it goes on where it stood
+	Quick    bool            // it ends with its first answer
+	Force    bool            // as in its request, and so are the next two
+	Check    bool
+	named    string
 
 	Relimited bool // the budget or the time is not the one that the run had
 	moved     bool // its models are at other places than its folder says
@@ -54,7 +55,7 @@ var runShape = shape[jobs.Run]{catalog.Run, catalog.ReadNamedRun, jobs.Run.Key, 
 // Input returns the input of the run's workflow, as far as the plan says it.
 func (p RunPlan) Input() payload.RunInput {
 	in := evalworker.RunInput(p.Folder, p.ID, p.Job)
-	in.Quick = p.Quick
+	in.Quick, in.Check, in.Timed = p.Quick, p.Check, p.Job.OnDevice()
 	return in
 }
 
@@ -85,7 +86,7 @@ func (rs *Resolver) PlanRun(ctx context.Context, r RunRequest) (p RunPlan, err e
 	if p, err = rs.planGiven(ctx, r); err != nil {
 		return p, r.AsTyped(err)
 	}
-	p.Force, p.named = r.Force, r.named
+	p.Force, p.Check, p.named = r.Force, !r.NoCheck, r.named
 	if p.Quick = r.IsQuick(); p.Resume && r.Quick == nil && !p.Relimited {
 		p.Quick = catalog.BegunQuick(p.Folder)
 	}
@@ -95,17 +96,17 @@ func (rs *Resolver) PlanRun(ctx context.Context, r RunRequest) (p RunPlan, err e
 	if err := MissingModel(p.Job); err != nil || p.Exists {
 		return p, err
 	}
-	p.Space, err = rs.SpaceOf(ctx, p.Job)
+	p.Searched, err = rs.SpaceOf(ctx, p.Job)
 	return p, r.AsTyped(err)
 }
 
 // SpaceOf checks a job against its model, and returns its space.
-func (rs *Resolver) SpaceOf(ctx context.Context, job jobs.Run) (*search.Space, error) {
+func (rs *Resolver) SpaceOf(ctx context.Context, job jobs.Run) (inputs.Searched, error) {
 	ck, err := rs.OpenAny(ctx, job.Model)
 	if err != nil {
-		return nil, err
+		return inputs.Searched{}, err
 	}
-	searched, err := inputs.CheckOn(ck, job)
+	searched, err := inputs.Search(ck, job)
 	if errors.Is(err, search.ErrUnreachable) {
 		err = fault.AsUsage(err)
 	}
@@ -202,7 +203,7 @@ func (rs *Resolver) Begin(ctx context.Context, p *RunPlan) (done bool, err error
 		case at == catalog.ReachedStop && !p.Resume:
 			rs.Say("this job was stopped before its end; continue it with: paretopress run --resume --out %s%s", jobs.ShellWord(p.Folder), rs.Catalog.DataFlag())
 			return true, nil
-		case at == catalog.ReachedEnd && !p.Relimited:
+		case at == catalog.ReachedEnd && !p.Relimited && !(p.Resume && catalog.StopReason(p.Folder) != ""): // or its check is left
 			rs.Say("this job was done before; these are its results (--seed N searches again)")
 			return true, nil
 		case p.Quick && !p.Resume && catalog.HasFirstFiles(p.Folder):

@@ -77,12 +77,18 @@ type RunRequest struct {
 	Files   bool    // the run ends with files for llama.cpp unless something else is asked of it
 	Quick   *bool   // the run ends with its first answer; nil: only if it is resumed and began so
 	Force   bool    // a model is compressed even if it fits uncompressed
+	NoCheck bool    // its files are not checked at its end, and timed only for a device
 	Away    bool    // workers that share only a store get the job, so this machine needs no weights
 	named   string  // path for the GGUF file, if out was one; out is then empty or the run's folder
 }
 
 // IsQuick reports whether the request says that the run ends with its first answer.
 func (r RunRequest) IsQuick() bool { return r.Quick != nil && *r.Quick }
+
+// PlanOf returns the plan of the request's job for workers, who make its folder.
+func (r RunRequest) PlanOf(id string, job jobs.Run) RunPlan {
+	return RunPlan{Plan: Plan[jobs.Run]{catalog.Location{ID: id}, job}, Quick: r.IsQuick(), Check: !r.NoCheck}
+}
 
 // namesJob reports whether the request says which job is meant.
 func (r RunRequest) namesJob() bool {
@@ -93,11 +99,12 @@ func (r RunRequest) namesJob() bool {
 // done, and none that say where.
 type submission struct {
 	jobs.Run
-	Size   string  `yaml:"size"`
-	BPW    float64 `yaml:"bpw"`
-	Quick  bool    `yaml:"quick"`
-	Team   string  `yaml:"team"`
-	Weight float32 `yaml:"weight"`
+	Size    string  `yaml:"size"`
+	BPW     float64 `yaml:"bpw"`
+	Quick   bool    `yaml:"quick"`
+	NoCheck bool    `yaml:"no-check"`
+	Team    string  `yaml:"team"`
+	Weight  float32 `yaml:"weight"`
 }
 
 // ParseSubmission parses a job in YAML or JSON, as run -f reads it and a dry run prints it. It
@@ -122,5 +129,5 @@ func ParseSubmission(text string) (sub submission, r RunRequest, err error) {
 	sub.Weight = 1
 	given, err := file.into(&sub, nil)
 	given = slices.DeleteFunc(given, func(key string) bool { return !HasKey[jobs.Run](key) })
-	return sub, RunRequest{Request: Request[jobs.Run]{Job: sub.Run, given: given, Typed: given, File: true}, Size: sub.Size, BPW: sub.BPW, Quick: &sub.Quick, Away: true}, err
+	return sub, RunRequest{Request: Request[jobs.Run]{Job: sub.Run, given: given, Typed: given, File: true}, Size: sub.Size, BPW: sub.BPW, Quick: &sub.Quick, NoCheck: sub.NoCheck, Away: true}, err
 }

@@ -85,11 +85,11 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 	}
 	var on resolve.SizeCheck
 	if !p.Exists {
-		on = resolve.CheckSizes(p.Job, ck, p.Space)
-	} else if p.Space, _, err = space.Of(ck, p.Job); err != nil {
+		on = resolve.CheckSizes(p.Job, ck, p.Searched.Space)
+	} else if p.Searched.Space, p.Searched.Target, err = space.Of(ck, p.Job); err != nil {
 		return err
 	}
-	cost, err := estimate(p.Job, ck, p.Space)
+	cost, err := estimate(p.Job, ck, p.Searched.Space)
 	if err != nil {
 		return err
 	}
@@ -98,9 +98,9 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 		shapes = pr.Resolver.Outlook(p.Job, c)
 	}
 	if shapes.Levels > 0 {
-		cost.Forecast = shapes.Forecast(p.Job, p.Space)
+		cost.Forecast = shapes.Forecast(p.Job, p.Searched.Space)
 		on.Note("note    estimated from the shapes of the model, with %s of memory, as if no other size had been made; the run itself begins by measuring", ui.Megabytes(shapes.Memory))
-	} else if cost.Forecast, err = pr.Resolver.Forecast(ctx, p.Job); err != nil {
+	} else if cost.Forecast, err = pr.Resolver.Forecast(ctx, p); err != nil {
 		return err
 	}
 	cost.BankBytes, cost.Seconds = cost.Forecast.Disk, resolve.SecondsOf(cost.Forecast)

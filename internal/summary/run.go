@@ -2,7 +2,6 @@ package summary
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"os"
 	"slices"
@@ -54,7 +53,7 @@ func furtherSearch(job jobs.Run, front front.Front) (flags string, ok bool) {
 }
 
 // PrintResult prints the front of a finished run and suggests commands. b may be nil.
-func (pr *Printer) PrintResult(ctx context.Context, p resolve.RunPlan, b *launch.Backend, took time.Duration) error {
+func (pr *Printer) PrintResult(p resolve.RunPlan, b *launch.Backend, took time.Duration) error {
 	front, err := catalog.ReadResult(p.Folder)
 	if err != nil {
 		return err

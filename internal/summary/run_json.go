@@ -39,6 +39,7 @@ type answerReport struct {
 	Speed float64  `json:"tokens_per_s,omitempty"` // the forecast for the job's device
 	// Measured is the speed of the file, if the run has timed it.
 	Measured *report.Timing `json:"measured,omitempty"`
+	Check    *report.Check  `json:"check,omitempty"`   // of the file's answers, if they were checked
 	Adapter  string         `json:"adapter,omitempty"` // that the scores are with
 	Trial    *writer.Trial  `json:"trial,omitempty"`   // of the file in llama.cpp
 	// Refined says on how much text the answer was refined, and what that gained; absent: it was
@@ -49,6 +50,7 @@ type answerReport struct {
 // answersOf lists the answers of the front of a run.
 func answersOf(p resolve.RunPlan, front front.Front) (all []answerReport) {
 	timings, _ := results.ReadTimings(p.Folder) // without them there is the forecast
+	checks, _ := results.ReadChecks(p.Folder)
 	for _, m := range front.Answers() {
 		a := answerReport{ID: m.ID, Bytes: m.Bytes, Refined: m.Refined}
 		if m.Decode > 0 {
@@ -56,6 +58,9 @@ func answersOf(p resolve.RunPlan, front front.Front) (all []answerReport) {
 		}
 		if t, ok := timings[m.ID]; ok {
 			a.Measured = &t
+		}
+		if c, ok := checks[m.ID]; ok {
+			a.Check = &c
 		}
 		if h := m.HeldOut; h != nil {
 			a.KL, a.KLErr, a.NLL = &h.KL.Value, &h.KL.Error, &h.NLL.Value

@@ -26,8 +26,19 @@ func (pr *Printer) PrintHosted(id string, st payload.Status) error {
 		name := filepath.Base(f.Path)
 		pr.Printf("file    %s: paretopress export %s %s --out %s%s\n", ui.Megabytes(f.Bytes), jobs.ShellWord(id), f.ID, jobs.ShellWord(name), pr.Launcher.ServerFlags())
 	}
+	pr.printChecked(st.Checked)
 	pr.Printf("front   paretopress front %s%s\n", jobs.ShellWord(id), pr.Launcher.ServerFlags())
 	return nil
+}
+
+// printChecked prints what the check at the end of a run has found.
+func (pr *Printer) printChecked(c payload.Checked) {
+	for _, f := range c.Files {
+		pr.Printf("check   %s\n", f)
+	}
+	for _, note := range c.Notes {
+		pr.Printf("%s\n", note)
+	}
 }
 
 // PrintDone says where the results of a finished job are.
@@ -74,6 +85,7 @@ func (pr *Printer) PrintStatus(b *launch.Backend, id string, st payload.Status) 
 		}
 		pr.Printf("\n")
 	}
+	pr.printChecked(st.Checked)
 	pending := st.Pending
 	if st.Subnets != nil && st.Subnets.Current != nil { // printed with the present step
 		pending = nil

@@ -43,7 +43,7 @@ func (pr *Printer) subnetsCosts(ctx context.Context, p resolve.SubnetsPlan) ([]s
 		if step.Run != nil {
 			job := *step.Run // its model does not exist yet, but is no larger than this one
 			job.Model, job.Teacher, job.Text = p.Job.Model, "", p.Job.Text
-			f, err := pr.Resolver.Forecast(ctx, job)
+			f, err := pr.Resolver.Forecast(ctx, resolve.RunRequest{}.PlanOf("", job))
 			if err != nil {
 				return nil, err
 			}

@@ -24,7 +24,7 @@ type Console struct {
 	Terminal       bool         // Stderr may be drawn on
 	JSON           bool         // results are printed as JSON
 	Log            *slog.Logger // takes the messages in place of Stderr; may be nil
-	// Watch is told of all progress, from any goroutine; may be nil.
+	// Watch takes all progress in place of Stderr, from any goroutine; may be nil.
 	Watch func(step string, now payload.Progress)
 }
 

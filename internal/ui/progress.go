@@ -20,27 +20,27 @@ import (
 // Progress displays the progress of tasks on stderr: as bars on a terminal, and elsewhere as plain
 // lines when a task starts, at intervals, and when it ends.
 type Progress struct {
-	mu        sync.Mutex
-	out       io.Writer
-	bars      *mpb.Progress                           // nil if stderr is not a terminal
-	watch     func(step string, now payload.Progress) // may be nil
-	tasks     map[string]*task
-	steps     int                      // of a search for subnetworks, that have their headings or need none
-	files     map[string]string        // written so far, with the id of the model in each
-	workers   string                   // the machines that were last named
-	courses   map[string]*course       // of the tasks that have several stages
-	model     bool                     // whether the model was named
-	ended     bool                     // whether it was said why the search ended
-	refinings []string                 // lines about refining that have been said
-	experts   bool                     // whether it was said how many tokens these were calibrated on
-	worth     bool                     // whether it was said how near these are to the original
-	deaths    map[string]time.Time     // attempts after the death of a worker, since when they are displayed
-	Home      string                   // said in place of [WaitingNote] if the job waits for this machine
-	Behind    string                   // jobs that this one waits for, after [WaitingNote]
-	plot      atomic.Pointer[[]string] // lines below the bars; nil until there is a plot
-	frame     *mpb.Bar                 // shows them
-	now       func() time.Time
-	broken    atomic.Bool // a panic has ended the display
+	mu      sync.Mutex
+	out     io.Writer
+	bars    *mpb.Progress                           // nil if stderr is not a terminal
+	watch   func(step string, now payload.Progress) // may be nil
+	tasks   map[string]*task
+	steps   int                      // of a search for subnetworks, that have their headings or need none
+	files   map[string]string        // written so far, with the id of the model in each
+	workers string                   // the machines that were last named
+	courses map[string]*course       // of the tasks that have several stages
+	model   bool                     // whether the model was named
+	ended   bool                     // whether it was said why the search ended
+	said    []string                 // see [Progress.sayOnce]
+	experts bool                     // whether it was said how many tokens these were calibrated on
+	worth   bool                     // whether it was said how near these are to the original
+	deaths  map[string]time.Time     // attempts after the death of a worker, since when they are displayed
+	Home    string                   // said in place of [WaitingNote] if the job waits for this machine
+	Behind  string                   // jobs that this one waits for, after [WaitingNote]
+	plot    atomic.Pointer[[]string] // lines below the bars; nil until there is a plot
+	frame   *mpb.Bar                 // shows them
+	now     func() time.Time
+	broken  atomic.Bool // a panic has ended the display
 }
 
 // task is one line of progress. Its rate counts from the first report of a kind of work, so that
@@ -105,6 +105,7 @@ func (p *Progress) Report(label, unit string, done, total int64, note string) {
 	defer p.mu.Unlock()
 	if p.watch != nil {
 		p.watch(label, payload.Progress{Done: done, Total: total, Unit: unit, Note: note})
+		return
 	}
 	t := p.tasks[label]
 	if t == nil {

@@ -20,6 +20,8 @@ import (
 const (
 	toFile = "prepare"
 	toEnd  = "search"
+
+	checking = "check" // a third, if the run checks its files
 )
 
 // stage is a part of the work behind a bar.
@@ -125,7 +127,7 @@ func (p *Progress) drawRun(st payload.Status, trouble string) {
 	p.sayExperts(st.Experts)
 	p.sayMachines(st.Machines())
 	between := len(st.Pending) == 0 && trouble == "" // two activities
-	if st.Search == nil && st.Phase != payload.PhaseDone {
+	if st.Search == nil && st.Phase != payload.PhaseDone && st.Phase != payload.PhaseCheck {
 		if between {
 			return
 		}
@@ -139,13 +141,13 @@ func (p *Progress) drawRun(st payload.Status, trouble string) {
 	p.Finish(toFile, "")
 	p.sayRefinings(st)
 	p.sayFiles(st)
-	if st.Search == nil { // the first file was all that was asked for
-		return
+	if st.Search != nil { // or the first file was all that was asked for
+		p.sayEnd(st)
+		p.sayWorth(st)
 	}
-	p.sayEnd(st)
-	p.sayWorth(st)
-	if st.Phase == payload.PhaseDone {
+	if st.Phase == payload.PhaseCheck || st.Phase == payload.PhaseDone {
 		p.Finish(toEnd, notHealed(st.Healing))
+		p.drawCheck(st, trouble)
 		return
 	}
 	if between {
@@ -169,6 +171,19 @@ func (p *Progress) drawRun(st payload.Status, trouble string) {
 			places = append(places, report.Place{Bytes: row.Bytes, KL: row.KL})
 		}
 		p.showFront(places)
+	}
+}
+
+// drawCheck displays the last step of a run. Its parts count in different units, so only the note
+// moves.
+func (p *Progress) drawCheck(st payload.Status, trouble string) {
+	if _, counted := partOf(st.Pending); trouble != "" || progressNote(st.Pending) != "" {
+		does := map[string]string{"speed": "timing the files", "original": "the original answers"}[progressNote(st.Pending)]
+		p.Report(checking, "", 0, 0, cmp.Or(trouble, cmp.Or(does, "the file answers")+counted+" (--no-check leaves this out)"))
+	}
+	if st.Phase == payload.PhaseDone {
+		p.Finish(checking, "")
+		p.sayOnce(st.Checked.Notes)
 	}
 }
 
@@ -307,9 +322,14 @@ func (p *Progress) sayRefinings(st payload.Status) {
 	if st.NotRefined != "" {
 		lines = append(lines, "note    no further refining: "+st.NotRefined)
 	}
+	p.sayOnce(lines)
+}
+
+// sayOnce says the lines that it has not said yet.
+func (p *Progress) sayOnce(lines []string) {
 	for _, line := range lines {
-		if !slices.Contains(p.refinings, line) {
-			p.refinings = append(p.refinings, line)
+		if !slices.Contains(p.said, line) {
+			p.said = append(p.said, line)
 			p.Say("%s", line)
 		}
 	}

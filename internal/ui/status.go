@@ -44,7 +44,7 @@ func (p *Progress) draw(st payload.Status) {
 
 // sayFiles names each file that the run has written, as soon as it is there.
 func (p *Progress) sayFiles(st payload.Status) {
-	if st.Phase == payload.PhaseReport || st.Phase == payload.PhaseDone { // the result names them
+	if st.Phase == payload.PhaseReport || st.Phase == payload.PhaseCheck || st.Phase == payload.PhaseDone { // the result names them
 		return
 	}
 	for _, f := range st.Files {
@@ -180,7 +180,7 @@ func trainingPrepared(t *payload.Training) string {
 // FinishAll ends every task.
 func (p *Progress) FinishAll() {
 	defer p.guard()
-	for _, label := range []string{toFile, toEnd, "train", "held-out", "write"} {
+	for _, label := range []string{toFile, toEnd, checking, "train", "held-out", "write"} {
 		p.Finish(label, "")
 	}
 }

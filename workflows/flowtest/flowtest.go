@@ -68,6 +68,7 @@ func (a *Activities) Register(r worker.ActivityRegistry) {
 		workflows.ActivityFinalists:    a.Finalists,
 		workflows.ActivityReport:       a.Report,
 		workflows.ActivityWriteFiles:   a.WriteFiles,
+		workflows.ActivityCheckFiles:   a.CheckFiles,
 
 		workflows.ActivityPrepareFinetune: a.PrepareFinetune,
 		workflows.ActivityTrain:           a.Train,
@@ -262,6 +263,14 @@ func (a *Activities) WriteFiles(ctx context.Context, in payload.WriteFilesInput)
 		out.Files = append(out.Files, payload.File{Path: fmt.Sprintf("%s/%d.gguf", in.Folder, i), ID: "c000000", Bytes: 1e6})
 	}
 	return out, a.enter(ctx, workflows.ActivityWriteFiles, in)
+}
+
+// CheckFiles pretends that a file passes, if its answers are asked for.
+func (a *Activities) CheckFiles(ctx context.Context, in payload.CheckFilesInput) (out payload.Checked, err error) {
+	if in.Answers {
+		out.Files = []payload.CheckedFile{{Name: "0.gguf", Passed: true, Verdict: "answers"}}
+	}
+	return out, a.enter(ctx, workflows.ActivityCheckFiles, in)
 }
 
 // front returns a fake front after a step, with a point for each of the last five steps.

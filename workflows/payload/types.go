@@ -31,7 +31,11 @@ type RunInput struct {
 	Heal   string        `json:"heal,omitempty"`
 	Refine bool          `json:"refine,omitempty"` // the answers are refined after the search
 	Quick  bool          `json:"quick,omitempty"`  // end with the first answer, before any step, if the method has one
-	Tuning Tuning        `json:"tuning,omitzero"`
+	// Check has the GGUF files of a run that is not quick timed and their answers checked at its
+	// end. Timed has them timed in any case.
+	Check  bool   `json:"check,omitempty"`
+	Timed  bool   `json:"timed,omitempty"`
+	Tuning Tuning `json:"tuning,omitzero"`
 	// Attributes reports whether the namespace has the search attributes of this package, so that
 	// the workflows may set them; see workflows.RegisterAttributes. Setting a missing one would
 	// block them.
@@ -96,6 +100,7 @@ type RunResult struct {
 	Stopped bool         `json:"stopped,omitempty"`
 	Report  ReportResult `json:"report"`
 	Budget  int64        `json:"budget,omitempty"` // in tokens, if it was extended
+	Checked Checked      `json:"checked,omitzero"`
 }
 
 // PrepareInput is the input of activity workflows.ActivityPrepare, which reads job.yaml, opens
@@ -473,6 +478,7 @@ const (
 	PhaseHeal      = "heal" // if the job asks for it
 	PhaseReport    = "report"
 	PhaseWrite     = "write" // files for a runtime, also before the search and after it
+	PhaseCheck     = "check" // of these files, if the run is to check or time them
 	PhaseTrain     = "train"
 	PhaseFinish    = "finish"
 	PhaseDone      = "done"
@@ -509,6 +515,7 @@ type Status struct {
 	NotRefined string         `json:"not_refined,omitempty"` // see [PlanRefiningResult.Note]
 	Report     *ReportResult  `json:"report,omitempty"`
 	Files      []File         `json:"files,omitempty"` // as far as they are written
+	Checked    Checked        `json:"checked,omitzero"`
 	Healing    *Healing       `json:"healing,omitempty"`
 	Training   *Training      `json:"training,omitempty"` // of a training
 	Subnets    *Subnets       `json:"subnets,omitempty"`  // of a search for subnetworks, whose phases have the names of its steps

@@ -1,4 +1,4 @@
-package cli
+package publish
 
 import (
 	"cmp"
@@ -29,53 +29,56 @@ var (
 	searchFlags = []string{"time", "budget", "refine"}
 )
 
+// RunKeys are the settings of a run that a collection takes.
+var RunKeys = slices.Concat([]string{"model"}, recipeFlags, searchFlags, []string{"workers", "bank"})
+
 // leastSplit is the smallest --split that package export takes.
 const leastSplit = 10_000
 
-// CheckOptions checks what needs neither the folder nor the model.
+// checkFlags checks what needs neither the folder nor the model.
 func (p *publication) checkFlags() (err error) {
-	if p.recipe, err = resolve.NewRequest[jobs.Run](resolve.File{}, p.settings, nil); err != nil {
+	if p.recipe, err = resolve.NewRequest[jobs.Run](resolve.File{}, p.Settings, nil); err != nil {
 		return err
 	}
 	switch {
 	case p.value("model") == "":
 		return fault.Usage("publish takes a model, as in: paretopress publish hf:owner/name --out name-GGUF")
-	case p.out == "":
+	case p.Out == "":
 		return fault.BadSetting("out", "give the folder for the collection")
-	case p.gave("upload") && p.upload == "":
+	case p.gave("upload") && p.Upload == "":
 		return fault.BadSetting("upload", "it is empty; want owner/name")
-	case p.private && p.upload == "":
+	case p.Private && p.Upload == "":
 		return fault.Usage("--private is about the repository of --upload, and none is given")
-	case p.public && p.upload == "":
+	case p.Public && p.Upload == "":
 		return fault.Usage("--public is about the repository of --upload, and none is given")
-	case p.public && p.private:
+	case p.Public && p.Private:
 		return fault.Usage("--public and --private contradict each other: give one")
-	case p.maxWindows < 1:
-		return fault.BadSetting("max-seqs", "%d, want at least 1 window", p.maxWindows)
+	case p.MaxWindows < 1:
+		return fault.BadSetting("max-seqs", "%d, want at least 1 window", p.MaxWindows)
 	}
 	if p.gave("sizes") {
-		if p.wanted, err = collection.ParseSizes(p.sizes); err != nil {
+		if p.wanted, err = collection.ParseSizes(p.Sizes); err != nil {
 			return fault.BadSetting("sizes", "%w", err)
 		}
 	}
-	if err := collection.Pattern(p.pattern).Check(); err != nil && p.gave("pattern") {
+	if err := collection.Pattern(p.Pattern).Check(); err != nil && p.gave("pattern") {
 		return fault.BadSetting("pattern", "%w", err)
 	}
-	if _, err := jobs.ParseContext(p.context); err != nil && p.gave("context") {
+	if _, err := jobs.ParseContext(p.Context); err != nil && p.gave("context") {
 		return fault.BadSetting("context", "%w", err)
 	}
-	if p.baseModel != "" {
-		repo, err := hub.ParseRepo(hub.Find(p.baseModel))
+	if p.BaseModel != "" {
+		repo, err := hub.ParseRepo(hub.Find(p.BaseModel))
 		if err != nil {
 			return fault.BadSetting("base-model", "%w", err)
 		}
-		p.baseModel = repo.Repo()
+		p.BaseModel = repo.Repo()
 	}
 	if err := p.checkLicense(); err != nil {
 		return err
 	}
-	if p.mmproj != "" {
-		data, err := os.ReadFile(p.mmproj)
+	if p.MMProj != "" {
+		data, err := os.ReadFile(p.MMProj)
 		if err == nil {
 			p.projector, err = collection.ParseProjector(data)
 		}
@@ -83,22 +86,25 @@ func (p *publication) checkFlags() (err error) {
 			return fault.BadSetting("mmproj", "%w", err)
 		}
 	}
-	job, err := p.recipe.Checked(p.catalog.Home())
+	job, err := p.recipe.Checked(p.Catalog.Home())
 	if err != nil {
 		return err
 	}
 	job.Deployable = jobs.DeployableGGUF
-	job.SetNew(p.resolver.FastByDefault())
+	job.SetNew(p.Resolver.FastByDefault())
 	if err := job.Validate(); err != nil {
 		return fault.AsUsage(err)
 	}
 	return resolve.AbsoluteJob(&job, true)
 }
 
+// gave reports whether the user has given a flag.
+func (p *publication) gave(name string) bool { return slices.Contains(p.Given, name) }
+
 // value returns the value of a flag as a command line has it, "" unless it was given.
 func (p *publication) value(name string) string {
-	if at := slices.IndexFunc(p.settings, func(s resolve.Setting) bool { return s.Key == name }); at >= 0 {
-		return p.settings[at].Value
+	if at := slices.IndexFunc(p.Settings, func(s resolve.Setting) bool { return s.Key == name }); at >= 0 {
+		return p.Settings[at].Value
 	}
 	return ""
 }
@@ -130,26 +136,26 @@ func (p *publication) openFolder(folder string) (err error) {
 			settings[name] = v
 		}
 	}
-	if err := c.Conflict(ref, settings); err != nil && !p.force {
+	if err := c.Conflict(ref, settings); err != nil && !p.Force {
 		return fault.AsUsage(err)
 	}
-	if p.split != "" || c.Pattern == "" { // only a new collection has no pattern
-		if c.Split, err = jobs.ParseSize(cmp.Or(p.split, defaultSplit)); err != nil {
+	if p.Split != "" || c.Pattern == "" { // only a new collection has no pattern
+		if c.Split, err = jobs.ParseSize(cmp.Or(p.Split, DefaultSplit)); err != nil {
 			return fault.BadSetting("split", "%w", err)
 		}
 		if c.Split != 0 && c.Split < leastSplit {
-			return fault.BadSetting("split", "%s is too small, want a size like 4GB", p.split)
+			return fault.BadSetting("split", "%s is too small, want a size like 4GB", p.Split)
 		}
 	}
 	if c.Base.Ref != ref {
 		c.ForgetGiven()
 	}
-	c.Given = c.Given.With(collection.Given{BaseModel: p.baseModel, License: p.license, LicenseName: p.licenseName, LicenseLink: p.licenseLink})
+	c.Given = c.Given.With(collection.Given{BaseModel: p.BaseModel, License: p.License, LicenseName: p.LicenseName, LicenseLink: p.LicenseLink})
 	p.uploadedBefore = c.Repo != ""
-	c.Base.Ref, c.Settings, c.Pattern = ref, settings, cmp.Or(collection.Pattern(p.pattern), c.Pattern, collection.DefaultPattern)
+	c.Base.Ref, c.Settings, c.Pattern = ref, settings, cmp.Or(collection.Pattern(p.Pattern), c.Pattern, collection.DefaultPattern)
 	if p.wanted == nil {
 		if p.wanted = c.Sizes(); p.wanted == nil {
-			p.wanted = strings.Split(defaultSizes, ",")
+			p.wanted = strings.Split(DefaultSizes, ",")
 		}
 	}
 	if err := c.CheckRoom(0); err != nil {
@@ -182,7 +188,7 @@ func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err e
 		if err != nil {
 			return nil, fault.AsUsage(err)
 		}
-		m, err := p.resolver.Download(ctx, ref, false)
+		m, err := p.Resolver.Download(ctx, ref, false)
 		if err != nil {
 			return nil, err
 		}
@@ -197,7 +203,7 @@ func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err e
 			return nil, err
 		}
 	}
-	if ck, err = p.resolver.OpenAny(ctx, p.model); err != nil {
+	if ck, err = p.Resolver.OpenAny(ctx, p.model); err != nil {
 		return nil, err
 	}
 	if p.beside == nil {
@@ -242,7 +248,7 @@ func (p *publication) follow(ctx context.Context, now hub.Ref) error {
 	if len(p.c.Files) == 0 || was == "" || was == now.Revision {
 		return nil
 	}
-	same, err := p.resolver.Hub().SameModel(ctx, now, was)
+	same, err := p.Resolver.Hub().SameModel(ctx, now, was)
 	if errors.Is(err, hub.ErrPermanent) {
 		return nil
 	}
@@ -266,8 +272,8 @@ func templateDigest(ck *model.Checkpoint) string {
 // setContext works out the memory that llama.cpp needs beside the weights.
 func (p *publication) setContext(ck *model.Checkpoint) error {
 	trained := ck.Config().MaxPositions
-	cache := jobs.Cache{Context: jobs.Run{Context: p.context}.ContextTokens(trained), Keys: "f16", Values: "f16"}
-	if was := p.c.Context.Tokens; p.context == "" && was > 0 && (trained == 0 || was <= trained) {
+	cache := jobs.Cache{Context: jobs.Run{Context: p.Context}.ContextTokens(trained), Keys: "f16", Values: "f16"}
+	if was := p.c.Context.Tokens; p.Context == "" && was > 0 && (trained == 0 || was <= trained) {
 		cache.Context = was
 	}
 	m, err := price.MemoryAt(ck, &cache)
@@ -296,8 +302,8 @@ func (p *publication) targets(ck *model.Checkpoint, sizes []string) (map[string]
 		if bytes >= ck.FileBytes() {
 			return nil, fault.BadSetting("sizes", "%s is not smaller than the model, which takes %s: leave it out", size, ui.Megabytes(ck.FileBytes()))
 		}
-		if p.upload != "" && min(bytes, cmp.Or(p.c.Split, bytes)) > hub.MaxFileBytes {
-			return nil, fault.BadSetting("split", "%s would be a file of more than 500GB, which the hub refuses: give --split %s", size, defaultSplit)
+		if p.Upload != "" && min(bytes, cmp.Or(p.c.Split, bytes)) > hub.MaxFileBytes {
+			return nil, fault.BadSetting("split", "%s would be a file of more than 500GB, which the hub refuses: give --split %s", size, DefaultSplit)
 		}
 		targets[size] = bytes
 	}

@@ -1,4 +1,4 @@
-package cli
+package publish
 
 import (
 	"cmp"
@@ -97,7 +97,7 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 		return err
 	}
 	c.Batch, c.Texts = batch, durable.Digest([]byte(result.Text), []byte(result.HeldOutText), []byte(job.ImatrixDigest))[:16]
-	w := p.launcher.Workbench() // one for all sizes, which share the model and its predictions
+	w := p.Launcher.Workbench() // one for all sizes, which share the model and its predictions
 	defer func() { _ = w.Close() }()
 	if !c.HasImportance() {
 		if err := p.addImportance(ctx, w, folder, job); err != nil {
@@ -126,20 +126,20 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 // a run takes it.
 func (p *publication) runSizes(ctx context.Context, asked map[string]string) (folder string, err error) {
 	quick := p.search() == ""
-	r := resolve.RunRequest{Request: p.recipe, Size: strings.Join(slices.Compact(slices.Sorted(maps.Values(asked))), ","), SizeKey: "sizes", Files: true}
+	r := resolve.RunRequest{Request: p.recipe, Size: strings.Join(slices.Compact(slices.Sorted(maps.Values(asked))), ","), SizeKey: "sizes", Files: true, NoCheck: true}
 	if r.Job.Model, r.Resume = p.model, true; quick {
 		r.Quick = &quick
 	} else if r.Job.Budget == 0 && r.Job.Time > 0 { // or a run that stopped at its first files would keep its small one
 		r.Job.Budget, r.Typed = jobs.NoBudget, append(slices.Clip(r.Typed), "budget")
 		r.Give("budget")
 	}
-	run, _, err := p.launcher.PlanOrHandOver(ctx, r, false)
+	run, _, err := p.Launcher.PlanOrHandOver(ctx, r, false)
 	if err != nil {
 		return "", err
 	}
-	return run.Folder, p.launcher.CarryOut(ctx, run, launch.Order{Again: "the same command goes on from there", KeepModels: true}, func(run resolve.RunPlan, _ *launch.Backend, _ time.Duration) error {
-		result, err := p.launcher.WithFiles(ctx, run.Folder)
-		p.printer.SayNotes(run, result)
+	return run.Folder, p.Launcher.CarryOut(ctx, run, launch.Order{Again: "the same command goes on from there", KeepModels: true}, func(run resolve.RunPlan, _ *launch.Backend, _ time.Duration) error {
+		result, err := p.Launcher.WithFiles(ctx, run.Folder)
+		p.SayNotes(run, result)
 		return err
 	})
 }
@@ -148,13 +148,13 @@ func (p *publication) runSizes(ctx context.Context, asked map[string]string) (fo
 // checked that the file computes what its point does, so the point is scored, which needs no second
 // model.
 func (p *publication) addSize(ctx context.Context, w *evalworker.Workbench, folder string, job jobs.Run, size string, file front.File) error {
-	in, err := score.OfRun(folder, file.ID, score.Input{MaxWindows: p.maxWindows, Evaluator: job.Evaluator})
+	in, err := score.OfRun(folder, file.ID, score.Input{MaxWindows: p.MaxWindows, Evaluator: job.Evaluator})
 	if err != nil {
 		return err
 	}
 	return p.Step(size, func(report payload.Reporter) error {
 		var res score.Result
-		err := p.launcher.WithLevels(ctx, folder, file.ID, func() (err error) {
+		err := p.Launcher.WithLevels(ctx, folder, file.ID, func() (err error) {
 			res, err = w.ScoreModel(ctx, in, report.Noted("measure"))
 			return err
 		})
@@ -183,14 +183,14 @@ func (p *publication) checkAnswers(ctx context.Context) (failed error) {
 	var paths []string
 	var files []*collection.File
 	for i, f := range p.c.Files {
-		if p.answers && f.Answers == "" {
+		if p.Check && f.Answers == "" {
 			paths, files = append(paths, filepath.Join(p.c.Folder, f.Parts[0].Name)), append(files, &p.c.Files[i])
 		}
 	}
 	if len(paths) == 0 {
 		return nil
 	}
-	r, err := p.resolver.CheckFiles(ctx, paths, resolve.CheckOptions{Teacher: p.model, Context: resolve.LongContext})
+	r, err := p.Resolver.CheckFiles(ctx, paths, resolve.CheckOptions{Teacher: p.model, Context: resolve.LongContext})
 	if err != nil {
 		return fmt.Errorf("--check: %w", err)
 	}

@@ -1,4 +1,4 @@
-package cli
+package publish
 
 import (
 	"cmp"
@@ -8,19 +8,22 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/collection"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/ui"
 )
 
-// listStale lists the collections that are behind their base: of the given folders, or of all that
+// ListStale lists the collections that are behind their base: of the given folders, or of all that
 // the data folder remembers. One that cannot be checked fails the command, after the others are
 // listed.
-func (s *session) listStale(ctx context.Context, folders []string) error {
-	entries, err := s.collectionsIn(folders)
+func ListStale(ctx context.Context, rs *resolve.Resolver, folders []string) error {
+	entries, err := collectionsIn(rs.Catalog, folders)
 	if err != nil {
 		return err
 	}
-	all, due, client := []collection.Status{}, 0, s.resolver.Hub()
+	all, due, client := []collection.Status{}, 0, rs.Hub()
 	var failed []error
 	for _, e := range entries {
 		status, err := collection.Check(ctx, client, e)
@@ -34,22 +37,22 @@ func (s *session) listStale(ctx context.Context, folders []string) error {
 			due++
 		}
 	}
-	if err := s.printStale(all); err != nil {
+	if err := printStale(rs.Console, all); err != nil {
 		return err
 	}
 	switch {
 	case failed != nil || due > 0:
 		return errors.Join(failed...)
 	case len(all) == 0:
-		return fmt.Errorf("%w: %s knows no collection; name the folders of others after --stale", errNothingNew, s.catalog.Data)
+		return fmt.Errorf("%w: %s knows no collection; name the folders of others after --stale", ErrNothingNew, rs.Catalog.Data)
 	}
-	return fmt.Errorf("%w: no collection is behind its model (%d checked)", errNothingNew, len(all))
+	return fmt.Errorf("%w: no collection is behind its model (%d checked)", ErrNothingNew, len(all))
 }
 
 // collectionsIn returns the collections in the given folders or, without any, all that are known.
-func (s *session) collectionsIn(folders []string) (entries []collection.Entry, err error) {
+func collectionsIn(cat *catalog.Catalog, folders []string) (entries []collection.Entry, err error) {
 	if len(folders) == 0 {
-		return s.collections().List()
+		return registry(cat).List()
 	}
 	for _, folder := range folders {
 		if _, err := collection.ReadManifest(folder); errors.Is(err, fs.ErrNotExist) {
@@ -58,7 +61,7 @@ func (s *session) collectionsIn(folders []string) (entries []collection.Entry, e
 		if folder, err = filepath.Abs(folder); err != nil {
 			return nil, err
 		}
-		e, err := s.collections().Entry(folder)
+		e, err := registry(cat).Entry(folder)
 		if err != nil {
 			return nil, err
 		}
@@ -69,20 +72,20 @@ func (s *session) collectionsIn(folders []string) (entries []collection.Entry, e
 
 // printStale prints the collections that are due, each with the command that updates it; as JSON,
 // all.
-func (s *session) printStale(all []collection.Status) error {
-	if s.JSON {
-		return s.PrintJSON(all)
+func printStale(con *ui.Console, all []collection.Status) error {
+	if con.JSON {
+		return con.PrintJSON(all)
 	}
 	for _, c := range all {
 		switch c.State {
 		case collection.Stale:
-			s.Printf("%s  %s has moved from %.12s to %.12s\n", c.Folder, c.Base, c.Commit, c.Latest)
+			con.Printf("%s  %s has moved from %.12s to %.12s\n", c.Folder, c.Base, c.Commit, c.Latest)
 		case collection.Unfinished:
-			s.Printf("%s  is unfinished\n", c.Folder)
+			con.Printf("%s  is unfinished\n", c.Folder)
 		default:
 			continue
 		}
-		s.Printf("  %s\n", cmp.Or(c.Command, "the publish command that made it updates it"))
+		con.Printf("  %s\n", cmp.Or(c.Command, "the publish command that made it updates it"))
 	}
 	return nil
 }

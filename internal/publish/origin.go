@@ -1,4 +1,4 @@
-package cli
+package publish
 
 import (
 	"cmp"
@@ -23,16 +23,16 @@ import (
 // checkLicense checks the flags about the licence, puts the hub's names in place of other
 // spellings, and reads the files.
 func (p *publication) checkLicense() error {
-	if p.license != "" {
-		names, ok := export.HubLicenses(p.license)
+	if p.License != "" {
+		names, ok := export.HubLicenses(p.License)
 		if !ok || len(names) == 0 {
 			return fault.BadSetting("license", "the hub has no name for %q: give one of https://huggingface.co/docs/hub/repositories-licenses, such as apache-2.0, "+
-				"or --license other with --license-name and --license-link", p.license)
+				"or --license other with --license-name and --license-link", p.License)
 		}
-		p.license = strings.Join(names, ",")
+		p.License = strings.Join(names, ",")
 	}
 	p.licenseTexts = map[string][]byte{}
-	for _, path := range p.licenseFiles {
+	for _, path := range p.LicenseFiles {
 		data, err := os.ReadFile(path)
 		if err != nil {
 			return fault.BadSetting("license-file", "%w", err)
@@ -43,9 +43,9 @@ func (p *publication) checkLicense() error {
 		}
 		p.licenseTexts[name] = data
 	}
-	isFile := collection.LicenceName(p.licenseLink) == p.licenseLink
-	if u, err := url.Parse(p.licenseLink); p.licenseLink != "" && !isFile && (err != nil || u.Scheme != "https" || u.Host == "" || strings.Contains(p.licenseLink, " ")) {
-		return fault.BadSetting("license-link", "%q is neither an https address nor the name of a licence file, such as LICENSE", p.licenseLink)
+	isFile := collection.LicenceName(p.LicenseLink) == p.LicenseLink
+	if u, err := url.Parse(p.LicenseLink); p.LicenseLink != "" && !isFile && (err != nil || u.Scheme != "https" || u.Host == "" || strings.Contains(p.LicenseLink, " ")) {
+		return fault.BadSetting("license-link", "%q is neither an https address nor the name of a licence file, such as LICENSE", p.LicenseLink)
 	}
 	return nil
 }
@@ -56,7 +56,7 @@ func (p *publication) checkLicense() error {
 func (p *publication) checkCardEarly(ctx context.Context) error {
 	var o export.Origin
 	if !hub.IsRef(p.c.Base.Ref) {
-		ck, err := p.resolver.OpenAny(ctx, p.value("model"))
+		ck, err := p.Resolver.OpenAny(ctx, p.value("model"))
 		if err != nil {
 			return err
 		}
@@ -68,10 +68,10 @@ func (p *publication) checkCardEarly(ctx context.Context) error {
 // checkCard has the hub judge the head of the README, if that is to be uploaded.
 func (p *publication) checkCard(ctx context.Context, o export.Origin) error {
 	head := o.FrontMatter()
-	if p.upload == "" || slices.Equal(head, p.accepted) {
+	if p.Upload == "" || slices.Equal(head, p.accepted) {
 		return nil
 	}
-	err := p.resolver.Hub().CheckCard(ctx, head)
+	err := p.Resolver.Hub().CheckCard(ctx, head)
 	if errors.Is(err, hub.ErrPermanent) {
 		return fault.BadSetting("upload", "the commit would be refused: %w; --license, --license-name, --license-link and --base-model replace what the model says", err)
 	}
@@ -127,7 +127,7 @@ func (p *publication) updateOrigin(ctx context.Context) error {
 		return err
 	}
 	for _, f := range slices.Clone(p.c.Files) {
-		if f.Keys == nil || p.uploadedBefore && !p.relabel {
+		if f.Keys == nil || p.uploadedBefore && !p.Relabel {
 			continue
 		}
 		err := p.Step(f.Size, func(report payload.Reporter) error { return p.c.Relabel(f, copying(ctx, report, "relabel")) })
