@@ -762,20 +762,6 @@ func softmaxGradAVX512(grad *float32, p *float32, mean float32, blocks int)
 //go:noescape
 func normGradAVX512(dst *float32, grad *float32, x *float32, weight *float32, r float32, k float32, blocks int)
 
-// dotRowsAVX512 adds to 4·fours elements of dst the products of 16·blocks elements of x
-// and rows of a matrix, which start ld bytes apart; fours and blocks >= 1.
-//
-//	for j, row := range rows {
-//		var acc [16]float32
-//		for i := range 16 * blocks {
-//			acc[i%16] = fma32(x[i], matrix[row*ld/4+i], acc[i%16])
-//		}
-//		dst[j] += foldSum(acc)
-//	}
-//
-//go:noescape
-func dotRowsAVX512(dst *float32, x *float32, matrix *float32, ld int, rows *int32, fours int, blocks int)
-
 // geluMulAVX512 computes, for 16·blocks elements, blocks >= 1,
 //
 //	dst[i] = float32(gate[i]*geluSigmoid(gate[i])) * up[i]
@@ -844,6 +830,20 @@ func expSumAVX512(acc *[16]float32, x *float32, shift float32, blocks int)
 //
 //go:noescape
 func klSumAVX512(acc *[16]float32, student *float32, teacher *float32, lse float32, blocks int)
+
+// dotRowsAVX512 adds to 4·fours elements of dst the products of 16·blocks elements of x
+// and rows of a matrix, which start ld bytes apart; fours and blocks >= 1.
+//
+//	for j, row := range rows {
+//		var acc [16]float32
+//		for i := range 16 * blocks {
+//			acc[i%16] = fma32(x[i], matrix[row*ld/4+i], acc[i%16])
+//		}
+//		dst[j] += foldSum(acc)
+//	}
+//
+//go:noescape
+func dotRowsAVX512(dst *float32, x *float32, matrix *float32, ld int, rows *int32, fours int, blocks int)
 
 // expAVX2 computes, for 16·blocks elements, blocks >= 1,
 //
@@ -918,20 +918,6 @@ func softmaxGradAVX2(grad *float32, p *float32, mean float32, blocks int)
 //go:noescape
 func normGradAVX2(dst *float32, grad *float32, x *float32, weight *float32, r float32, k float32, blocks int)
 
-// dotRowsAVX2 adds to 4·fours elements of dst the products of 16·blocks elements of x
-// and rows of a matrix, which start ld bytes apart; fours and blocks >= 1.
-//
-//	for j, row := range rows {
-//		var acc [16]float32
-//		for i := range 16 * blocks {
-//			acc[i%16] = fma32(x[i], matrix[row*ld/4+i], acc[i%16])
-//		}
-//		dst[j] += foldSum(acc)
-//	}
-//
-//go:noescape
-func dotRowsAVX2(dst *float32, x *float32, matrix *float32, ld int, rows *int32, fours int, blocks int)
-
 // geluMulAVX2 computes, for 16·blocks elements, blocks >= 1,
 //
 //	dst[i] = float32(gate[i]*geluSigmoid(gate[i])) * up[i]
@@ -1000,6 +986,20 @@ func expSumAVX2(acc *[16]float32, x *float32, shift float32, blocks int)
 //
 //go:noescape
 func klSumAVX2(acc *[16]float32, student *float32, teacher *float32, lse float32, blocks int)
+
+// dotRowsAVX2 adds to 4·fours elements of dst the products of 16·blocks elements of x
+// and rows of a matrix, which start ld bytes apart; fours and blocks >= 1.
+//
+//	for j, row := range rows {
+//		var acc [16]float32
+//		for i := range 16 * blocks {
+//			acc[i%16] = fma32(x[i], matrix[row*ld/4+i], acc[i%16])
+//		}
+//		dst[j] += foldSum(acc)
+//	}
+//
+//go:noescape
+func dotRowsAVX2(dst *float32, x *float32, matrix *float32, ld int, rows *int32, fours int, blocks int)
 
 // decodeF16AVX512 computes, for 16·blocks elements, blocks >= 1, and h of 16 bits from src,
 //
@@ -1603,17 +1603,6 @@ func (v variant) normGrad(dst, grad, x, weight *float32, r, k float32, blocks in
 	}
 }
 
-func (v variant) dotRows(dst, x, matrix *float32, ld int, rows *int32, fours, blocks int) {
-	switch {
-	case v >= avx512:
-		dotRowsAVX512(dst, x, matrix, ld, rows, fours, blocks)
-	case v >= avx2:
-		dotRowsAVX2(dst, x, matrix, ld, rows, fours, blocks)
-	default:
-		dotRowsGo(dst, x, matrix, ld, rows, fours, blocks)
-	}
-}
-
 func (v variant) geluMul(dst, gate, up *float32, blocks int) {
 	switch {
 	case v >= avx512:
@@ -1710,6 +1699,17 @@ func (v variant) klSum(acc *[16]float32, student, teacher *float32, lse float32,
 		klSumAVX2(acc, student, teacher, lse, blocks)
 	default:
 		klSumGo(acc, student, teacher, lse, blocks)
+	}
+}
+
+func (v variant) dotRows(dst, x, matrix *float32, ld int, rows *int32, fours, blocks int) {
+	switch {
+	case v >= avx512:
+		dotRowsAVX512(dst, x, matrix, ld, rows, fours, blocks)
+	case v >= avx2:
+		dotRowsAVX2(dst, x, matrix, ld, rows, fours, blocks)
+	default:
+		dotRowsGo(dst, x, matrix, ld, rows, fours, blocks)
 	}
 }
 

@@ -7697,83 +7697,6 @@ loop:
 	VZEROUPPER
 	RET
 
-// func dotRowsAVX512(dst *float32, x *float32, matrix *float32, ld int, rows *int32, fours int, blocks int)
-// Requires: AVX, AVX512F
-TEXT ·dotRowsAVX512(SB), NOSPLIT, $0-56
-	MOVQ dst+0(FP), AX
-	MOVQ x+8(FP), CX
-	MOVQ matrix+16(FP), DX
-	MOVQ ld+24(FP), BX
-	MOVQ rows+32(FP), SI
-	MOVQ fours+40(FP), DI
-
-four:
-	MOVQ    CX, R8
-	MOVLQSX (SI), R9
-	IMULQ   BX, R9
-	ADDQ    DX, R9
-	VPXORQ  Z0, Z0, Z0
-	MOVLQSX 4(SI), R10
-	IMULQ   BX, R10
-	ADDQ    DX, R10
-	VPXORQ  Z1, Z1, Z1
-	MOVLQSX 8(SI), R11
-	IMULQ   BX, R11
-	ADDQ    DX, R11
-	VPXORQ  Z2, Z2, Z2
-	MOVLQSX 12(SI), R12
-	IMULQ   BX, R12
-	ADDQ    DX, R12
-	VPXORQ  Z3, Z3, Z3
-	MOVQ    blocks+48(FP), R13
-
-loop:
-	VMOVUPS       (R8), Z4
-	VFMADD231PS   (R9), Z4, Z0
-	VFMADD231PS   (R10), Z4, Z1
-	VFMADD231PS   (R11), Z4, Z2
-	VFMADD231PS   (R12), Z4, Z3
-	ADDQ          $+64, R9
-	ADDQ          $+64, R10
-	ADDQ          $+64, R11
-	ADDQ          $+64, R12
-	ADDQ          $+64, R8
-	DECQ          R13
-	JNZ           loop
-	VEXTRACTF64X4 $0x01, Z0, Y4
-	VADDPS        Y4, Y0, Y4
-	VEXTRACTF128  $0x01, Y4, X5
-	VADDPS        X5, X4, X4
-	VEXTRACTF64X4 $0x01, Z1, Y5
-	VADDPS        Y5, Y1, Y5
-	VEXTRACTF128  $0x01, Y5, X6
-	VADDPS        X6, X5, X5
-	VEXTRACTF64X4 $0x01, Z2, Y6
-	VADDPS        Y6, Y2, Y6
-	VEXTRACTF128  $0x01, Y6, X7
-	VADDPS        X7, X6, X6
-	VEXTRACTF64X4 $0x01, Z3, Y7
-	VADDPS        Y7, Y3, Y7
-	VEXTRACTF128  $0x01, Y7, X8
-	VADDPS        X8, X7, X7
-	VUNPCKLPS     X5, X4, X8
-	VUNPCKHPS     X5, X4, X4
-	VADDPS        X4, X8, X8
-	VUNPCKLPS     X7, X6, X4
-	VUNPCKHPS     X7, X6, X5
-	VADDPS        X5, X4, X4
-	VMOVLHPS      X4, X8, X5
-	VMOVHLPS      X8, X4, X4
-	VADDPS        X4, X5, X5
-	VADDPS        (AX), X5, X5
-	VMOVUPS       X5, (AX)
-	ADDQ          $+16, AX
-	ADDQ          $+16, SI
-	DECQ          DI
-	JNZ           four
-	VZEROUPPER
-	RET
-
 // func geluMulAVX512(dst *float32, gate *float32, up *float32, blocks int)
 // Requires: AVX, AVX512F
 TEXT ·geluMulAVX512(SB), NOSPLIT, $0-32
@@ -8143,6 +8066,83 @@ loop:
 	DECQ         BX
 	JNZ          loop
 	VMOVUPS      Z13, (DX)
+	VZEROUPPER
+	RET
+
+// func dotRowsAVX512(dst *float32, x *float32, matrix *float32, ld int, rows *int32, fours int, blocks int)
+// Requires: AVX, AVX512F
+TEXT ·dotRowsAVX512(SB), NOSPLIT, $0-56
+	MOVQ dst+0(FP), AX
+	MOVQ x+8(FP), CX
+	MOVQ matrix+16(FP), DX
+	MOVQ ld+24(FP), BX
+	MOVQ rows+32(FP), SI
+	MOVQ fours+40(FP), DI
+
+four:
+	MOVQ    CX, R8
+	MOVLQSX (SI), R9
+	IMULQ   BX, R9
+	ADDQ    DX, R9
+	VPXORQ  Z0, Z0, Z0
+	MOVLQSX 4(SI), R10
+	IMULQ   BX, R10
+	ADDQ    DX, R10
+	VPXORQ  Z1, Z1, Z1
+	MOVLQSX 8(SI), R11
+	IMULQ   BX, R11
+	ADDQ    DX, R11
+	VPXORQ  Z2, Z2, Z2
+	MOVLQSX 12(SI), R12
+	IMULQ   BX, R12
+	ADDQ    DX, R12
+	VPXORQ  Z3, Z3, Z3
+	MOVQ    blocks+48(FP), R13
+
+loop:
+	VMOVUPS       (R8), Z4
+	VFMADD231PS   (R9), Z4, Z0
+	VFMADD231PS   (R10), Z4, Z1
+	VFMADD231PS   (R11), Z4, Z2
+	VFMADD231PS   (R12), Z4, Z3
+	ADDQ          $+64, R9
+	ADDQ          $+64, R10
+	ADDQ          $+64, R11
+	ADDQ          $+64, R12
+	ADDQ          $+64, R8
+	DECQ          R13
+	JNZ           loop
+	VEXTRACTF64X4 $0x01, Z0, Y4
+	VADDPS        Y4, Y0, Y4
+	VEXTRACTF128  $0x01, Y4, X5
+	VADDPS        X5, X4, X4
+	VEXTRACTF64X4 $0x01, Z1, Y5
+	VADDPS        Y5, Y1, Y5
+	VEXTRACTF128  $0x01, Y5, X6
+	VADDPS        X6, X5, X5
+	VEXTRACTF64X4 $0x01, Z2, Y6
+	VADDPS        Y6, Y2, Y6
+	VEXTRACTF128  $0x01, Y6, X7
+	VADDPS        X7, X6, X6
+	VEXTRACTF64X4 $0x01, Z3, Y7
+	VADDPS        Y7, Y3, Y7
+	VEXTRACTF128  $0x01, Y7, X8
+	VADDPS        X8, X7, X7
+	VUNPCKLPS     X5, X4, X8
+	VUNPCKHPS     X5, X4, X4
+	VADDPS        X4, X8, X8
+	VUNPCKLPS     X7, X6, X4
+	VUNPCKHPS     X7, X6, X5
+	VADDPS        X5, X4, X4
+	VMOVLHPS      X4, X8, X5
+	VMOVHLPS      X8, X4, X4
+	VADDPS        X4, X5, X5
+	VADDPS        (AX), X5, X5
+	VMOVUPS       X5, (AX)
+	ADDQ          $+16, AX
+	ADDQ          $+16, SI
+	DECQ          DI
+	JNZ           four
 	VZEROUPPER
 	RET
 
@@ -8623,88 +8623,6 @@ loop:
 	ADDQ    $+64, BX
 	DECQ    SI
 	JNZ     loop
-	VZEROUPPER
-	RET
-
-// func dotRowsAVX2(dst *float32, x *float32, matrix *float32, ld int, rows *int32, fours int, blocks int)
-// Requires: AVX, FMA3
-TEXT ·dotRowsAVX2(SB), NOSPLIT, $0-56
-	MOVQ dst+0(FP), AX
-	MOVQ x+8(FP), CX
-	MOVQ matrix+16(FP), DX
-	MOVQ ld+24(FP), BX
-	MOVQ rows+32(FP), SI
-	MOVQ fours+40(FP), DI
-
-four:
-	MOVQ    CX, R8
-	MOVLQSX (SI), R9
-	IMULQ   BX, R9
-	ADDQ    DX, R9
-	VXORPS  Y0, Y0, Y0
-	VXORPS  Y1, Y1, Y1
-	MOVLQSX 4(SI), R10
-	IMULQ   BX, R10
-	ADDQ    DX, R10
-	VXORPS  Y2, Y2, Y2
-	VXORPS  Y3, Y3, Y3
-	MOVLQSX 8(SI), R11
-	IMULQ   BX, R11
-	ADDQ    DX, R11
-	VXORPS  Y4, Y4, Y4
-	VXORPS  Y5, Y5, Y5
-	MOVLQSX 12(SI), R12
-	IMULQ   BX, R12
-	ADDQ    DX, R12
-	VXORPS  Y6, Y6, Y6
-	VXORPS  Y7, Y7, Y7
-	MOVQ    blocks+48(FP), R13
-
-loop:
-	VMOVUPS      (R8), Y8
-	VMOVUPS      32(R8), Y9
-	VFMADD231PS  (R9), Y8, Y0
-	VFMADD231PS  32(R9), Y9, Y1
-	VFMADD231PS  (R10), Y8, Y2
-	VFMADD231PS  32(R10), Y9, Y3
-	VFMADD231PS  (R11), Y8, Y4
-	VFMADD231PS  32(R11), Y9, Y5
-	VFMADD231PS  (R12), Y8, Y6
-	VFMADD231PS  32(R12), Y9, Y7
-	ADDQ         $+64, R9
-	ADDQ         $+64, R10
-	ADDQ         $+64, R11
-	ADDQ         $+64, R12
-	ADDQ         $+64, R8
-	DECQ         R13
-	JNZ          loop
-	VADDPS       Y1, Y0, Y0
-	VEXTRACTF128 $0x01, Y0, X1
-	VADDPS       X1, X0, X0
-	VADDPS       Y3, Y2, Y1
-	VEXTRACTF128 $0x01, Y1, X2
-	VADDPS       X2, X1, X1
-	VADDPS       Y5, Y4, Y2
-	VEXTRACTF128 $0x01, Y2, X3
-	VADDPS       X3, X2, X2
-	VADDPS       Y7, Y6, Y3
-	VEXTRACTF128 $0x01, Y3, X4
-	VADDPS       X4, X3, X3
-	VUNPCKLPS    X1, X0, X4
-	VUNPCKHPS    X1, X0, X0
-	VADDPS       X0, X4, X4
-	VUNPCKLPS    X3, X2, X0
-	VUNPCKHPS    X3, X2, X1
-	VADDPS       X1, X0, X0
-	VMOVLHPS     X0, X4, X1
-	VMOVHLPS     X4, X0, X0
-	VADDPS       X0, X1, X1
-	VADDPS       (AX), X1, X1
-	VMOVUPS      X1, (AX)
-	ADDQ         $+16, AX
-	ADDQ         $+16, SI
-	DECQ         DI
-	JNZ          four
 	VZEROUPPER
 	RET
 
@@ -9269,6 +9187,88 @@ loop:
 	JNZ          loop
 	VMOVUPS      Y2, (DX)
 	VMOVUPS      Y3, 32(DX)
+	VZEROUPPER
+	RET
+
+// func dotRowsAVX2(dst *float32, x *float32, matrix *float32, ld int, rows *int32, fours int, blocks int)
+// Requires: AVX, FMA3
+TEXT ·dotRowsAVX2(SB), NOSPLIT, $0-56
+	MOVQ dst+0(FP), AX
+	MOVQ x+8(FP), CX
+	MOVQ matrix+16(FP), DX
+	MOVQ ld+24(FP), BX
+	MOVQ rows+32(FP), SI
+	MOVQ fours+40(FP), DI
+
+four:
+	MOVQ    CX, R8
+	MOVLQSX (SI), R9
+	IMULQ   BX, R9
+	ADDQ    DX, R9
+	VXORPS  Y0, Y0, Y0
+	VXORPS  Y1, Y1, Y1
+	MOVLQSX 4(SI), R10
+	IMULQ   BX, R10
+	ADDQ    DX, R10
+	VXORPS  Y2, Y2, Y2
+	VXORPS  Y3, Y3, Y3
+	MOVLQSX 8(SI), R11
+	IMULQ   BX, R11
+	ADDQ    DX, R11
+	VXORPS  Y4, Y4, Y4
+	VXORPS  Y5, Y5, Y5
+	MOVLQSX 12(SI), R12
+	IMULQ   BX, R12
+	ADDQ    DX, R12
+	VXORPS  Y6, Y6, Y6
+	VXORPS  Y7, Y7, Y7
+	MOVQ    blocks+48(FP), R13
+
+loop:
+	VMOVUPS      (R8), Y8
+	VMOVUPS      32(R8), Y9
+	VFMADD231PS  (R9), Y8, Y0
+	VFMADD231PS  32(R9), Y9, Y1
+	VFMADD231PS  (R10), Y8, Y2
+	VFMADD231PS  32(R10), Y9, Y3
+	VFMADD231PS  (R11), Y8, Y4
+	VFMADD231PS  32(R11), Y9, Y5
+	VFMADD231PS  (R12), Y8, Y6
+	VFMADD231PS  32(R12), Y9, Y7
+	ADDQ         $+64, R9
+	ADDQ         $+64, R10
+	ADDQ         $+64, R11
+	ADDQ         $+64, R12
+	ADDQ         $+64, R8
+	DECQ         R13
+	JNZ          loop
+	VADDPS       Y1, Y0, Y0
+	VEXTRACTF128 $0x01, Y0, X1
+	VADDPS       X1, X0, X0
+	VADDPS       Y3, Y2, Y1
+	VEXTRACTF128 $0x01, Y1, X2
+	VADDPS       X2, X1, X1
+	VADDPS       Y5, Y4, Y2
+	VEXTRACTF128 $0x01, Y2, X3
+	VADDPS       X3, X2, X2
+	VADDPS       Y7, Y6, Y3
+	VEXTRACTF128 $0x01, Y3, X4
+	VADDPS       X4, X3, X3
+	VUNPCKLPS    X1, X0, X4
+	VUNPCKHPS    X1, X0, X0
+	VADDPS       X0, X4, X4
+	VUNPCKLPS    X3, X2, X0
+	VUNPCKHPS    X3, X2, X1
+	VADDPS       X1, X0, X0
+	VMOVLHPS     X0, X4, X1
+	VMOVHLPS     X4, X0, X0
+	VADDPS       X0, X1, X1
+	VADDPS       (AX), X1, X1
+	VMOVUPS      X1, (AX)
+	ADDQ         $+16, AX
+	ADDQ         $+16, SI
+	DECQ         DI
+	JNZ          four
 	VZEROUPPER
 	RET
 

@@ -108,6 +108,220 @@ func matmul6x16NEON(k int, a *float32, lda int, b, c *float32, ldc int, accumula
 //go:noescape
 func peakNEON(steps int, x float32)
 
+// expNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	dst[i] = exp32(x[i])
+//
+//go:noescape
+func expNEON(dst, x *float32, blocks int)
+
+// siluMulNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	dst[i] = float32(gate[i]/(1+exp32(-gate[i]))) * up[i]
+//
+//go:noescape
+func siluMulNEON(dst, gate, up *float32, blocks int)
+
+// addNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	dst[i] += x[i]
+//
+//go:noescape
+func addNEON(dst, x *float32, blocks int)
+
+// scaleNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	x[i] *= s
+//
+//go:noescape
+func scaleNEON(x *float32, s float32, blocks int)
+
+// scaleMulNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	dst[i] = weight[i] * float32(x[i]*r)
+//
+//go:noescape
+func scaleMulNEON(dst, x, weight *float32, r float32, blocks int)
+
+// addScaledNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	dst[i] = fma32(x[i], s, dst[i])
+//
+//go:noescape
+func addScaledNEON(dst, x *float32, s float32, blocks int)
+
+// ropeNEON computes, for 16·blocks pairs, blocks >= 1,
+//
+//	lo[i], hi[i] = float32(lo[i]*cos[i])-float32(hi[i]*sin[i]), float32(hi[i]*cos[i])+float32(lo[i]*sin[i])
+//
+//go:noescape
+func ropeNEON(lo, hi, cos, sin *float32, blocks int)
+
+// siluMulGradNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	d, s := grad[i], 1/(1+exp32(-gate[i]))
+//	a := float32(gate[i]*s)
+//	grad[i], gate[i], up[i] = float32(a*up[i]), float32(float32(d*up[i])*fma32(a, 1-s, s)), float32(d*a)
+//
+//go:noescape
+func siluMulGradNEON(grad, gate, up *float32, blocks int)
+
+// softmaxGradNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	grad[i] = p[i] * (grad[i]-mean)
+//
+//go:noescape
+func softmaxGradNEON(grad, p *float32, mean float32, blocks int)
+
+// normGradNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	dst[i] += float32(float32(grad[i]*weight[i])*r) - float32(x[i]*k)
+//	grad[i] *= float32(x[i]*r)
+//
+//go:noescape
+func normGradNEON(dst, grad, x, weight *float32, r, k float32, blocks int)
+
+// geluMulNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	dst[i] = float32(gate[i]*geluSigmoid(gate[i])) * up[i]
+//
+//go:noescape
+func geluMulNEON(dst, gate, up *float32, blocks int)
+
+// geluMulGradNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	d, s := grad[i], geluSigmoid(gate[i])
+//	a := float32(gate[i]*s)
+//	slope := fma32(float32(a*(1-s)), fma32(float32(gate[i]*gate[i]), gelu3Slope, gelu1), s)
+//	grad[i], gate[i], up[i] = float32(a*up[i]), float32(float32(d*up[i])*slope), float32(d*a)
+//
+//go:noescape
+func geluMulGradNEON(grad, gate, up *float32, blocks int)
+
+// sumSquaresNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	acc[i%16] = fma32(x[i], x[i], acc[i%16])
+//
+//go:noescape
+func sumSquaresNEON(acc *[16]float32, x *float32, blocks int)
+
+// dotNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	acc[i%16] = fma32(x[i], y[i], acc[i%16])
+//
+//go:noescape
+func dotNEON(acc *[16]float32, x, y *float32, blocks int)
+
+// dotMulNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	acc[i%16] = fma32(float32(x[i]*weight[i]), y[i], acc[i%16])
+//
+//go:noescape
+func dotMulNEON(acc *[16]float32, x, y, weight *float32, blocks int)
+
+// maxNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	if x[i] > acc[i%16] {
+//		acc[i%16] = x[i]
+//	}
+//
+//go:noescape
+func maxNEON(acc *[16]float32, x *float32, blocks int)
+
+// sumExpNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	acc[i%16] += exp32(x[i] - shift)
+//
+//go:noescape
+func sumExpNEON(acc *[16]float32, x *float32, shift float32, blocks int)
+
+// expSumNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	x[i] = exp32(x[i] - shift)
+//	acc[i%16] += x[i]
+//
+//go:noescape
+func expSumNEON(acc *[16]float32, x *float32, shift float32, blocks int)
+
+// klSumNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	acc[i%16] = fma32(exp32(teacher[i]-lse), teacher[i]-student[i], acc[i%16])
+//
+//go:noescape
+func klSumNEON(acc *[16]float32, student, teacher *float32, lse float32, blocks int)
+
+// fitTrialsNEON computes, for 8 trials j and n weights, n >= 1,
+//
+//	for i := range n {
+//		k := min(max((x[i]-offset[j])*inverse[j], low), top)
+//		if table == nil {
+//			k = math.RoundToEven(k)
+//		} else {
+//			k = table[int(2*k+256)&511]
+//		}
+//		q := importance[i] * k
+//		sums[0][j] += q
+//		sums[1][j] += q * k
+//		sums[2][j] += q * x[i]
+//	}
+//
+//go:noescape
+func fitTrialsNEON(sums *[3][8]float64, x, importance *float64, n int, inverse, offset *[8]float64, low, top float64, table *[512]float64)
+
+// errTrialsNEON computes, for 8 trials j and n weights, n >= 1,
+//
+//	for i := range n {
+//		k := min(max((x[i]-offset[j])*inverse[j], low), top)
+//		if table == nil {
+//			k = math.RoundToEven(k)
+//		} else {
+//			k = table[int(2*k+256)&511]
+//		}
+//		d := x[i] - offset[j] - scale[j]*k
+//		sums[j] += d * d * importance[i]
+//	}
+//
+//go:noescape
+func errTrialsNEON(sums *[8]float64, x, importance *float64, n int, scale, inverse, offset *[8]float64, low, top float64, table *[512]float64)
+
+// subMatMul4x8NEON computes a tile of 4 x 8, k >= 1, where rows of a and c start
+// lda and ldc bytes apart, rows of b 16 numbers,
+//
+//	for i := range 4 {
+//		for j := range 8 {
+//			for l := range k {
+//				c[i][j] = math.FMA(-a[i][l], b[l][j], c[i][j])
+//			}
+//		}
+//	}
+//
+//go:noescape
+func subMatMul4x8NEON(k int, a *float64, lda int, b, c *float64, ldc int)
+
+// subMatMul1x8NEON computes a tile of 1 x 8, k >= 1, where rows of a and c start
+// lda and ldc bytes apart, rows of b 16 numbers,
+//
+//	for i := range 1 {
+//		for j := range 8 {
+//			for l := range k {
+//				c[i][j] = math.FMA(-a[i][l], b[l][j], c[i][j])
+//			}
+//		}
+//	}
+//
+//go:noescape
+func subMatMul1x8NEON(k int, a *float64, lda int, b, c *float64, ldc int)
+
+// decodeBF16NEON decodes 16·blocks little-endian BF16 numbers, blocks >= 1.
+//
+//go:noescape
+func decodeBF16NEON(dst *float32, src *byte, blocks int)
+
+// decodeF16NEON decodes 16·blocks little-endian F16 numbers, blocks >= 1.
+//
+//go:noescape
+func decodeF16NEON(dst *float32, src *byte, blocks int)
+
 func matmulNEON(rows int, k int, a *float32, lda int, b, c *float32, ldc int, accumulate bool, ahead int) {
 	switch rows {
 	case 1:
@@ -122,6 +336,15 @@ func matmulNEON(rows int, k int, a *float32, lda int, b, c *float32, ldc int, ac
 		matmul5x16NEON(k, a, lda, b, c, ldc, accumulate, ahead)
 	case 6:
 		matmul6x16NEON(k, a, lda, b, c, ldc, accumulate, ahead)
+	}
+}
+
+func subMatMulNEON(rows int, k int, a *float64, lda int, b, c *float64, ldc int) {
+	switch rows {
+	case 4:
+		subMatMul4x8NEON(k, a, lda, b, c, ldc)
+	case 1:
+		subMatMul1x8NEON(k, a, lda, b, c, ldc)
 	}
 }
 
@@ -149,91 +372,196 @@ func (v variant) expandPairs(dst *float32, src *uint16, steps int) {
 }
 
 func (v variant) exp(dst, x *float32, blocks int) {
-	expGo(dst, x, blocks)
+	switch {
+	case v >= neon:
+		expNEON(dst, x, blocks)
+	default:
+		expGo(dst, x, blocks)
+	}
 }
 
 func (v variant) siluMul(dst, gate, up *float32, blocks int) {
-	siluMulGo(dst, gate, up, blocks)
+	switch {
+	case v >= neon:
+		siluMulNEON(dst, gate, up, blocks)
+	default:
+		siluMulGo(dst, gate, up, blocks)
+	}
 }
 
 func (v variant) add(dst, x *float32, blocks int) {
-	addGo(dst, x, blocks)
+	switch {
+	case v >= neon:
+		addNEON(dst, x, blocks)
+	default:
+		addGo(dst, x, blocks)
+	}
 }
 
 func (v variant) scale(x *float32, s float32, blocks int) {
-	scaleGo(x, s, blocks)
+	switch {
+	case v >= neon:
+		scaleNEON(x, s, blocks)
+	default:
+		scaleGo(x, s, blocks)
+	}
 }
 
 func (v variant) scaleMul(dst, x, weight *float32, r float32, blocks int) {
-	scaleMulGo(dst, x, weight, r, blocks)
+	switch {
+	case v >= neon:
+		scaleMulNEON(dst, x, weight, r, blocks)
+	default:
+		scaleMulGo(dst, x, weight, r, blocks)
+	}
 }
 
 func (v variant) addScaled(dst, x *float32, s float32, blocks int) {
-	addScaledGo(dst, x, s, blocks)
+	switch {
+	case v >= neon:
+		addScaledNEON(dst, x, s, blocks)
+	default:
+		addScaledGo(dst, x, s, blocks)
+	}
 }
 
 func (v variant) rope(lo, hi, cos, sin *float32, blocks int) {
-	ropeGo(lo, hi, cos, sin, blocks)
+	switch {
+	case v >= neon:
+		ropeNEON(lo, hi, cos, sin, blocks)
+	default:
+		ropeGo(lo, hi, cos, sin, blocks)
+	}
 }
 
 func (v variant) siluMulGrad(grad, gate, up *float32, blocks int) {
-	siluMulGradGo(grad, gate, up, blocks)
+	switch {
+	case v >= neon:
+		siluMulGradNEON(grad, gate, up, blocks)
+	default:
+		siluMulGradGo(grad, gate, up, blocks)
+	}
 }
 
 func (v variant) softmaxGrad(grad, p *float32, mean float32, blocks int) {
-	softmaxGradGo(grad, p, mean, blocks)
+	switch {
+	case v >= neon:
+		softmaxGradNEON(grad, p, mean, blocks)
+	default:
+		softmaxGradGo(grad, p, mean, blocks)
+	}
 }
 
 func (v variant) normGrad(dst, grad, x, weight *float32, r, k float32, blocks int) {
-	normGradGo(dst, grad, x, weight, r, k, blocks)
+	switch {
+	case v >= neon:
+		normGradNEON(dst, grad, x, weight, r, k, blocks)
+	default:
+		normGradGo(dst, grad, x, weight, r, k, blocks)
+	}
+}
+
+func (v variant) geluMul(dst, gate, up *float32, blocks int) {
+	switch {
+	case v >= neon:
+		geluMulNEON(dst, gate, up, blocks)
+	default:
+		geluMulGo(dst, gate, up, blocks)
+	}
+}
+
+func (v variant) geluMulGrad(grad, gate, up *float32, blocks int) {
+	switch {
+	case v >= neon:
+		geluMulGradNEON(grad, gate, up, blocks)
+	default:
+		geluMulGradGo(grad, gate, up, blocks)
+	}
+}
+
+func (v variant) sumSquares(acc *[16]float32, x *float32, blocks int) {
+	switch {
+	case v >= neon:
+		sumSquaresNEON(acc, x, blocks)
+	default:
+		sumSquaresGo(acc, x, blocks)
+	}
+}
+
+func (v variant) dot(acc *[16]float32, x, y *float32, blocks int) {
+	switch {
+	case v >= neon:
+		dotNEON(acc, x, y, blocks)
+	default:
+		dotGo(acc, x, y, blocks)
+	}
+}
+
+func (v variant) dotMul(acc *[16]float32, x, y, weight *float32, blocks int) {
+	switch {
+	case v >= neon:
+		dotMulNEON(acc, x, y, weight, blocks)
+	default:
+		dotMulGo(acc, x, y, weight, blocks)
+	}
+}
+
+func (v variant) max(acc *[16]float32, x *float32, blocks int) {
+	switch {
+	case v >= neon:
+		maxNEON(acc, x, blocks)
+	default:
+		maxGo(acc, x, blocks)
+	}
+}
+
+func (v variant) sumExp(acc *[16]float32, x *float32, shift float32, blocks int) {
+	switch {
+	case v >= neon:
+		sumExpNEON(acc, x, shift, blocks)
+	default:
+		sumExpGo(acc, x, shift, blocks)
+	}
+}
+
+func (v variant) expSum(acc *[16]float32, x *float32, shift float32, blocks int) {
+	switch {
+	case v >= neon:
+		expSumNEON(acc, x, shift, blocks)
+	default:
+		expSumGo(acc, x, shift, blocks)
+	}
+}
+
+func (v variant) klSum(acc *[16]float32, student, teacher *float32, lse float32, blocks int) {
+	switch {
+	case v >= neon:
+		klSumNEON(acc, student, teacher, lse, blocks)
+	default:
+		klSumGo(acc, student, teacher, lse, blocks)
+	}
 }
 
 func (v variant) dotRows(dst, x, matrix *float32, ld int, rows *int32, fours, blocks int) {
 	dotRowsGo(dst, x, matrix, ld, rows, fours, blocks)
 }
 
-func (v variant) geluMul(dst, gate, up *float32, blocks int) {
-	geluMulGo(dst, gate, up, blocks)
-}
-
-func (v variant) geluMulGrad(grad, gate, up *float32, blocks int) {
-	geluMulGradGo(grad, gate, up, blocks)
-}
-
-func (v variant) sumSquares(acc *[16]float32, x *float32, blocks int) {
-	sumSquaresGo(acc, x, blocks)
-}
-
-func (v variant) dot(acc *[16]float32, x, y *float32, blocks int) {
-	dotGo(acc, x, y, blocks)
-}
-
-func (v variant) dotMul(acc *[16]float32, x, y, weight *float32, blocks int) {
-	dotMulGo(acc, x, y, weight, blocks)
-}
-
-func (v variant) max(acc *[16]float32, x *float32, blocks int) {
-	maxGo(acc, x, blocks)
-}
-
-func (v variant) sumExp(acc *[16]float32, x *float32, shift float32, blocks int) {
-	sumExpGo(acc, x, shift, blocks)
-}
-
-func (v variant) expSum(acc *[16]float32, x *float32, shift float32, blocks int) {
-	expSumGo(acc, x, shift, blocks)
-}
-
-func (v variant) klSum(acc *[16]float32, student, teacher *float32, lse float32, blocks int) {
-	klSumGo(acc, student, teacher, lse, blocks)
-}
-
 func (v variant) decodeF16(dst *float32, src *byte, blocks int) {
-	decodeF16Go(dst, src, blocks)
+	switch {
+	case v >= neon:
+		decodeF16NEON(dst, src, blocks)
+	default:
+		decodeF16Go(dst, src, blocks)
+	}
 }
 
 func (v variant) decodeBF16(dst *float32, src *byte, blocks int) {
-	decodeBF16Go(dst, src, blocks)
+	switch {
+	case v >= neon:
+		decodeBF16NEON(dst, src, blocks)
+	default:
+		decodeBF16Go(dst, src, blocks)
+	}
 }
 
 func (v variant) roundF16(dst, src *float32, blocks int) {
@@ -273,15 +601,30 @@ func (v variant) transpose(dst *float32, ldd int, src *float32, lds, steps int) 
 }
 
 func (v variant) subMatMul(rows int, k int, a *float64, lda int, b, c *float64, ldc int) {
-	subMatMulGo(rows, k, a, lda, b, c, ldc)
+	switch {
+	case v >= neon:
+		subMatMulNEON(rows, k, a, lda, b, c, ldc)
+	default:
+		subMatMulGo(rows, k, a, lda, b, c, ldc)
+	}
 }
 
 func (v variant) fitTrials(sums *[3][8]float64, x, importance *float64, n int, inverse, offset *[8]float64, low, top float64, table *[512]float64) {
-	fitTrialsGo(sums, x, importance, n, inverse, offset, low, top, table)
+	switch {
+	case v >= neon:
+		fitTrialsNEON(sums, x, importance, n, inverse, offset, low, top, table)
+	default:
+		fitTrialsGo(sums, x, importance, n, inverse, offset, low, top, table)
+	}
 }
 
 func (v variant) errTrials(sums *[8]float64, x, importance *float64, n int, scale, inverse, offset *[8]float64, low, top float64, table *[512]float64) {
-	errTrialsGo(sums, x, importance, n, scale, inverse, offset, low, top, table)
+	switch {
+	case v >= neon:
+		errTrialsNEON(sums, x, importance, n, scale, inverse, offset, low, top, table)
+	default:
+		errTrialsGo(sums, x, importance, n, scale, inverse, offset, low, top, table)
+	}
 }
 
 func (v variant) peak(steps int, x float32) {

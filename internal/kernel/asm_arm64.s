@@ -482,3 +482,2587 @@ loop:
 	SUBS $1, R0
 	BNE loop
 	RET
+
+DATA constants<>+0(SB)/8, $0x42b2000042b20000
+DATA constants<>+8(SB)/8, $0x42b2000042b20000
+DATA constants<>+16(SB)/8, $0xc2d00000c2d00000
+DATA constants<>+24(SB)/8, $0xc2d00000c2d00000
+DATA constants<>+32(SB)/8, $0x3fb8aa3b3fb8aa3b
+DATA constants<>+40(SB)/8, $0x3fb8aa3b3fb8aa3b
+DATA constants<>+48(SB)/8, $0x4b4000004b400000
+DATA constants<>+56(SB)/8, $0x4b4000004b400000
+DATA constants<>+64(SB)/8, $0x3f3172003f317200
+DATA constants<>+72(SB)/8, $0x3f3172003f317200
+DATA constants<>+80(SB)/8, $0x35bfbe8e35bfbe8e
+DATA constants<>+88(SB)/8, $0x35bfbe8e35bfbe8e
+DATA constants<>+96(SB)/8, $0x3efffffe3efffffe
+DATA constants<>+104(SB)/8, $0x3efffffe3efffffe
+DATA constants<>+112(SB)/8, $0x3e2aaa493e2aaa49
+DATA constants<>+120(SB)/8, $0x3e2aaa493e2aaa49
+DATA constants<>+128(SB)/8, $0x3d2aac793d2aac79
+DATA constants<>+136(SB)/8, $0x3d2aac793d2aac79
+DATA constants<>+144(SB)/8, $0x3c091d103c091d10
+DATA constants<>+152(SB)/8, $0x3c091d103c091d10
+DATA constants<>+160(SB)/8, $0x3ab511e83ab511e8
+DATA constants<>+168(SB)/8, $0x3ab511e83ab511e8
+DATA constants<>+176(SB)/8, $0x3f8000003f800000
+DATA constants<>+184(SB)/8, $0x3f8000003f800000
+DATA constants<>+192(SB)/8, $0x0000007f0000007f
+DATA constants<>+200(SB)/8, $0x0000007f0000007f
+DATA constants<>+208(SB)/8, $0x3fcc422a3fcc422a
+DATA constants<>+216(SB)/8, $0x3fcc422a3fcc422a
+DATA constants<>+224(SB)/8, $0x3d9222793d922279
+DATA constants<>+232(SB)/8, $0x3d9222793d922279
+DATA constants<>+240(SB)/8, $0x3e5b33b63e5b33b6
+DATA constants<>+248(SB)/8, $0x3e5b33b63e5b33b6
+GLOBL constants<>(SB), RODATA|NOPTR, $256
+
+// func expNEON(dst, x *float32, blocks int)
+TEXT ·expNEON(SB), NOSPLIT, $0-24
+	MOVD dst+0(FP), R0
+	MOVD x+8(FP), R1
+	MOVD $constants<>(SB), R15
+	MOVD blocks+16(FP), R2
+
+loop:
+	FMOVQ 0(R1), F0
+	FMOVQ 0(R15), F1
+	WORD $0x4ea1f402 // fmin v2, v0, v1
+	FMOVQ 16(R15), F3
+	WORD $0x4e23f442 // fmax v2, v2, v3
+	FMOVQ 48(R15), F4
+	WORD $0x4ea41c85 // orr v5, v4, v4
+	FMOVQ 32(R15), F6
+	WORD $0x4e26cc45 // fmla v5, v2, v6
+	WORD $0x4ea4d4a7 // fsub v7, v5, v4
+	FMOVQ 64(R15), F8
+	WORD $0x4ea8cce2 // fmls v2, v7, v8
+	FMOVQ 80(R15), F9
+	WORD $0x4ea9cce2 // fmls v2, v7, v9
+	FMOVQ 160(R15), F10
+	FMOVQ 144(R15), F11
+	WORD $0x4e22cd4b // fmla v11, v10, v2
+	FMOVQ 128(R15), F12
+	WORD $0x4e22cd6c // fmla v12, v11, v2
+	FMOVQ 112(R15), F13
+	WORD $0x4e22cd8d // fmla v13, v12, v2
+	FMOVQ 96(R15), F14
+	WORD $0x4e22cdae // fmla v14, v13, v2
+	FMOVQ 176(R15), F15
+	WORD $0x4e22cdcf // fmla v15, v14, v2
+	FMOVQ 176(R15), F16
+	WORD $0x4e22cdf0 // fmla v16, v15, v2
+	WORD $0x6ea484a5 // sub v5, v5, v4
+	WORD $0x4f3f04b1 // sshr #1 v17, v5
+	FMOVQ 192(R15), F18
+	WORD $0x6eb184a5 // sub v5, v5, v17
+	WORD $0x4eb28631 // add v17, v17, v18
+	WORD $0x4f375631 // shl #23 v17, v17
+	WORD $0x6e31de10 // fmul v16, v16, v17
+	WORD $0x4eb284a5 // add v5, v5, v18
+	WORD $0x4f3754a5 // shl #23 v5, v5
+	WORD $0x6e25de10 // fmul v16, v16, v5
+	FMOVQ F16, 0(R0)
+	FMOVQ 16(R1), F19
+	FMOVQ 0(R15), F20
+	WORD $0x4eb4f675 // fmin v21, v19, v20
+	FMOVQ 16(R15), F22
+	WORD $0x4e36f6b5 // fmax v21, v21, v22
+	FMOVQ 48(R15), F23
+	WORD $0x4eb71ef8 // orr v24, v23, v23
+	FMOVQ 32(R15), F25
+	WORD $0x4e39ceb8 // fmla v24, v21, v25
+	WORD $0x4eb7d71a // fsub v26, v24, v23
+	FMOVQ 64(R15), F27
+	WORD $0x4ebbcf55 // fmls v21, v26, v27
+	FMOVQ 80(R15), F28
+	WORD $0x4ebccf55 // fmls v21, v26, v28
+	FMOVQ 160(R15), F29
+	FMOVQ 144(R15), F30
+	WORD $0x4e35cfbe // fmla v30, v29, v21
+	FMOVQ 128(R15), F31
+	WORD $0x4e35cfdf // fmla v31, v30, v21
+	FMOVQ 112(R15), F0
+	WORD $0x4e35cfe0 // fmla v0, v31, v21
+	FMOVQ 96(R15), F1
+	WORD $0x4e35cc01 // fmla v1, v0, v21
+	FMOVQ 176(R15), F3
+	WORD $0x4e35cc23 // fmla v3, v1, v21
+	FMOVQ 176(R15), F6
+	WORD $0x4e35cc66 // fmla v6, v3, v21
+	WORD $0x6eb78718 // sub v24, v24, v23
+	WORD $0x4f3f0708 // sshr #1 v8, v24
+	FMOVQ 192(R15), F7
+	WORD $0x6ea88718 // sub v24, v24, v8
+	WORD $0x4ea78508 // add v8, v8, v7
+	WORD $0x4f375508 // shl #23 v8, v8
+	WORD $0x6e28dcc6 // fmul v6, v6, v8
+	WORD $0x4ea78718 // add v24, v24, v7
+	WORD $0x4f375718 // shl #23 v24, v24
+	WORD $0x6e38dcc6 // fmul v6, v6, v24
+	FMOVQ F6, 16(R0)
+	FMOVQ 32(R1), F9
+	FMOVQ 0(R15), F10
+	WORD $0x4eaaf52b // fmin v11, v9, v10
+	FMOVQ 16(R15), F12
+	WORD $0x4e2cf56b // fmax v11, v11, v12
+	FMOVQ 48(R15), F13
+	WORD $0x4ead1dae // orr v14, v13, v13
+	FMOVQ 32(R15), F15
+	WORD $0x4e2fcd6e // fmla v14, v11, v15
+	WORD $0x4eadd5c2 // fsub v2, v14, v13
+	FMOVQ 64(R15), F4
+	WORD $0x4ea4cc4b // fmls v11, v2, v4
+	FMOVQ 80(R15), F17
+	WORD $0x4eb1cc4b // fmls v11, v2, v17
+	FMOVQ 160(R15), F18
+	FMOVQ 144(R15), F5
+	WORD $0x4e2bce45 // fmla v5, v18, v11
+	FMOVQ 128(R15), F16
+	WORD $0x4e2bccb0 // fmla v16, v5, v11
+	FMOVQ 112(R15), F19
+	WORD $0x4e2bce13 // fmla v19, v16, v11
+	FMOVQ 96(R15), F20
+	WORD $0x4e2bce74 // fmla v20, v19, v11
+	FMOVQ 176(R15), F22
+	WORD $0x4e2bce96 // fmla v22, v20, v11
+	FMOVQ 176(R15), F25
+	WORD $0x4e2bced9 // fmla v25, v22, v11
+	WORD $0x6ead85ce // sub v14, v14, v13
+	WORD $0x4f3f05db // sshr #1 v27, v14
+	FMOVQ 192(R15), F26
+	WORD $0x6ebb85ce // sub v14, v14, v27
+	WORD $0x4eba877b // add v27, v27, v26
+	WORD $0x4f37577b // shl #23 v27, v27
+	WORD $0x6e3bdf39 // fmul v25, v25, v27
+	WORD $0x4eba85ce // add v14, v14, v26
+	WORD $0x4f3755ce // shl #23 v14, v14
+	WORD $0x6e2edf39 // fmul v25, v25, v14
+	FMOVQ F25, 32(R0)
+	FMOVQ 48(R1), F28
+	FMOVQ 0(R15), F29
+	WORD $0x4ebdf79e // fmin v30, v28, v29
+	FMOVQ 16(R15), F31
+	WORD $0x4e3ff7de // fmax v30, v30, v31
+	FMOVQ 48(R15), F0
+	WORD $0x4ea01c01 // orr v1, v0, v0
+	FMOVQ 32(R15), F3
+	WORD $0x4e23cfc1 // fmla v1, v30, v3
+	WORD $0x4ea0d435 // fsub v21, v1, v0
+	FMOVQ 64(R15), F23
+	WORD $0x4eb7cebe // fmls v30, v21, v23
+	FMOVQ 80(R15), F8
+	WORD $0x4ea8cebe // fmls v30, v21, v8
+	FMOVQ 160(R15), F7
+	FMOVQ 144(R15), F24
+	WORD $0x4e3eccf8 // fmla v24, v7, v30
+	FMOVQ 128(R15), F6
+	WORD $0x4e3ecf06 // fmla v6, v24, v30
+	FMOVQ 112(R15), F9
+	WORD $0x4e3eccc9 // fmla v9, v6, v30
+	FMOVQ 96(R15), F10
+	WORD $0x4e3ecd2a // fmla v10, v9, v30
+	FMOVQ 176(R15), F12
+	WORD $0x4e3ecd4c // fmla v12, v10, v30
+	FMOVQ 176(R15), F15
+	WORD $0x4e3ecd8f // fmla v15, v12, v30
+	WORD $0x6ea08421 // sub v1, v1, v0
+	WORD $0x4f3f0424 // sshr #1 v4, v1
+	FMOVQ 192(R15), F2
+	WORD $0x6ea48421 // sub v1, v1, v4
+	WORD $0x4ea28484 // add v4, v4, v2
+	WORD $0x4f375484 // shl #23 v4, v4
+	WORD $0x6e24ddef // fmul v15, v15, v4
+	WORD $0x4ea28421 // add v1, v1, v2
+	WORD $0x4f375421 // shl #23 v1, v1
+	WORD $0x6e21ddef // fmul v15, v15, v1
+	FMOVQ F15, 48(R0)
+	ADD $64, R0
+	ADD $64, R1
+	SUBS $1, R2
+	BNE loop
+	RET
+
+// func siluMulNEON(dst, gate, up *float32, blocks int)
+TEXT ·siluMulNEON(SB), NOSPLIT, $0-32
+	MOVD dst+0(FP), R0
+	MOVD gate+8(FP), R1
+	MOVD up+16(FP), R2
+	MOVD $constants<>(SB), R15
+	MOVD blocks+24(FP), R3
+
+loop:
+	WORD $0x6e201c00 // eor v0, v0, v0
+	FMOVQ 0(R1), F1
+	WORD $0x4ea1d402 // fsub v2, v0, v1
+	FMOVQ 0(R15), F3
+	WORD $0x4ea3f444 // fmin v4, v2, v3
+	FMOVQ 16(R15), F5
+	WORD $0x4e25f484 // fmax v4, v4, v5
+	FMOVQ 48(R15), F6
+	WORD $0x4ea61cc7 // orr v7, v6, v6
+	FMOVQ 32(R15), F8
+	WORD $0x4e28cc87 // fmla v7, v4, v8
+	WORD $0x4ea6d4e9 // fsub v9, v7, v6
+	FMOVQ 64(R15), F10
+	WORD $0x4eaacd24 // fmls v4, v9, v10
+	FMOVQ 80(R15), F11
+	WORD $0x4eabcd24 // fmls v4, v9, v11
+	FMOVQ 160(R15), F12
+	FMOVQ 144(R15), F13
+	WORD $0x4e24cd8d // fmla v13, v12, v4
+	FMOVQ 128(R15), F14
+	WORD $0x4e24cdae // fmla v14, v13, v4
+	FMOVQ 112(R15), F15
+	WORD $0x4e24cdcf // fmla v15, v14, v4
+	FMOVQ 96(R15), F16
+	WORD $0x4e24cdf0 // fmla v16, v15, v4
+	FMOVQ 176(R15), F17
+	WORD $0x4e24ce11 // fmla v17, v16, v4
+	FMOVQ 176(R15), F18
+	WORD $0x4e24ce32 // fmla v18, v17, v4
+	WORD $0x6ea684e7 // sub v7, v7, v6
+	WORD $0x4f3f04f3 // sshr #1 v19, v7
+	FMOVQ 192(R15), F20
+	WORD $0x6eb384e7 // sub v7, v7, v19
+	WORD $0x4eb48673 // add v19, v19, v20
+	WORD $0x4f375673 // shl #23 v19, v19
+	WORD $0x6e33de52 // fmul v18, v18, v19
+	WORD $0x4eb484e7 // add v7, v7, v20
+	WORD $0x4f3754e7 // shl #23 v7, v7
+	WORD $0x6e27de52 // fmul v18, v18, v7
+	FMOVQ 176(R15), F21
+	WORD $0x4e32d6b6 // fadd v22, v21, v18
+	WORD $0x6e36fc37 // fdiv v23, v1, v22
+	FMOVQ 0(R2), F24
+	WORD $0x6e38def9 // fmul v25, v23, v24
+	FMOVQ F25, 0(R0)
+	WORD $0x6e3a1f5a // eor v26, v26, v26
+	FMOVQ 16(R1), F27
+	WORD $0x4ebbd75c // fsub v28, v26, v27
+	FMOVQ 0(R15), F29
+	WORD $0x4ebdf79e // fmin v30, v28, v29
+	FMOVQ 16(R15), F31
+	WORD $0x4e3ff7de // fmax v30, v30, v31
+	FMOVQ 48(R15), F0
+	WORD $0x4ea01c02 // orr v2, v0, v0
+	FMOVQ 32(R15), F3
+	WORD $0x4e23cfc2 // fmla v2, v30, v3
+	WORD $0x4ea0d445 // fsub v5, v2, v0
+	FMOVQ 64(R15), F8
+	WORD $0x4ea8ccbe // fmls v30, v5, v8
+	FMOVQ 80(R15), F10
+	WORD $0x4eaaccbe // fmls v30, v5, v10
+	FMOVQ 160(R15), F9
+	FMOVQ 144(R15), F11
+	WORD $0x4e3ecd2b // fmla v11, v9, v30
+	FMOVQ 128(R15), F12
+	WORD $0x4e3ecd6c // fmla v12, v11, v30
+	FMOVQ 112(R15), F13
+	WORD $0x4e3ecd8d // fmla v13, v12, v30
+	FMOVQ 96(R15), F14
+	WORD $0x4e3ecdae // fmla v14, v13, v30
+	FMOVQ 176(R15), F15
+	WORD $0x4e3ecdcf // fmla v15, v14, v30
+	FMOVQ 176(R15), F16
+	WORD $0x4e3ecdf0 // fmla v16, v15, v30
+	WORD $0x6ea08442 // sub v2, v2, v0
+	WORD $0x4f3f0451 // sshr #1 v17, v2
+	FMOVQ 192(R15), F4
+	WORD $0x6eb18442 // sub v2, v2, v17
+	WORD $0x4ea48631 // add v17, v17, v4
+	WORD $0x4f375631 // shl #23 v17, v17
+	WORD $0x6e31de10 // fmul v16, v16, v17
+	WORD $0x4ea48442 // add v2, v2, v4
+	WORD $0x4f375442 // shl #23 v2, v2
+	WORD $0x6e22de10 // fmul v16, v16, v2
+	FMOVQ 176(R15), F6
+	WORD $0x4e30d4d3 // fadd v19, v6, v16
+	WORD $0x6e33ff74 // fdiv v20, v27, v19
+	FMOVQ 16(R2), F7
+	WORD $0x6e27de95 // fmul v21, v20, v7
+	FMOVQ F21, 16(R0)
+	WORD $0x6e321e52 // eor v18, v18, v18
+	FMOVQ 32(R1), F1
+	WORD $0x4ea1d656 // fsub v22, v18, v1
+	FMOVQ 0(R15), F23
+	WORD $0x4eb7f6d8 // fmin v24, v22, v23
+	FMOVQ 16(R15), F25
+	WORD $0x4e39f718 // fmax v24, v24, v25
+	FMOVQ 48(R15), F26
+	WORD $0x4eba1f5c // orr v28, v26, v26
+	FMOVQ 32(R15), F29
+	WORD $0x4e3dcf1c // fmla v28, v24, v29
+	WORD $0x4ebad79f // fsub v31, v28, v26
+	FMOVQ 64(R15), F3
+	WORD $0x4ea3cff8 // fmls v24, v31, v3
+	FMOVQ 80(R15), F8
+	WORD $0x4ea8cff8 // fmls v24, v31, v8
+	FMOVQ 160(R15), F5
+	FMOVQ 144(R15), F10
+	WORD $0x4e38ccaa // fmla v10, v5, v24
+	FMOVQ 128(R15), F9
+	WORD $0x4e38cd49 // fmla v9, v10, v24
+	FMOVQ 112(R15), F11
+	WORD $0x4e38cd2b // fmla v11, v9, v24
+	FMOVQ 96(R15), F12
+	WORD $0x4e38cd6c // fmla v12, v11, v24
+	FMOVQ 176(R15), F13
+	WORD $0x4e38cd8d // fmla v13, v12, v24
+	FMOVQ 176(R15), F14
+	WORD $0x4e38cdae // fmla v14, v13, v24
+	WORD $0x6eba879c // sub v28, v28, v26
+	WORD $0x4f3f078f // sshr #1 v15, v28
+	FMOVQ 192(R15), F30
+	WORD $0x6eaf879c // sub v28, v28, v15
+	WORD $0x4ebe85ef // add v15, v15, v30
+	WORD $0x4f3755ef // shl #23 v15, v15
+	WORD $0x6e2fddce // fmul v14, v14, v15
+	WORD $0x4ebe879c // add v28, v28, v30
+	WORD $0x4f37579c // shl #23 v28, v28
+	WORD $0x6e3cddce // fmul v14, v14, v28
+	FMOVQ 176(R15), F0
+	WORD $0x4e2ed411 // fadd v17, v0, v14
+	WORD $0x6e31fc24 // fdiv v4, v1, v17
+	FMOVQ 32(R2), F2
+	WORD $0x6e22dc86 // fmul v6, v4, v2
+	FMOVQ F6, 32(R0)
+	WORD $0x6e301e10 // eor v16, v16, v16
+	FMOVQ 48(R1), F27
+	WORD $0x4ebbd613 // fsub v19, v16, v27
+	FMOVQ 0(R15), F20
+	WORD $0x4eb4f667 // fmin v7, v19, v20
+	FMOVQ 16(R15), F21
+	WORD $0x4e35f4e7 // fmax v7, v7, v21
+	FMOVQ 48(R15), F18
+	WORD $0x4eb21e56 // orr v22, v18, v18
+	FMOVQ 32(R15), F23
+	WORD $0x4e37ccf6 // fmla v22, v7, v23
+	WORD $0x4eb2d6d9 // fsub v25, v22, v18
+	FMOVQ 64(R15), F29
+	WORD $0x4ebdcf27 // fmls v7, v25, v29
+	FMOVQ 80(R15), F3
+	WORD $0x4ea3cf27 // fmls v7, v25, v3
+	FMOVQ 160(R15), F31
+	FMOVQ 144(R15), F8
+	WORD $0x4e27cfe8 // fmla v8, v31, v7
+	FMOVQ 128(R15), F5
+	WORD $0x4e27cd05 // fmla v5, v8, v7
+	FMOVQ 112(R15), F10
+	WORD $0x4e27ccaa // fmla v10, v5, v7
+	FMOVQ 96(R15), F9
+	WORD $0x4e27cd49 // fmla v9, v10, v7
+	FMOVQ 176(R15), F11
+	WORD $0x4e27cd2b // fmla v11, v9, v7
+	FMOVQ 176(R15), F12
+	WORD $0x4e27cd6c // fmla v12, v11, v7
+	WORD $0x6eb286d6 // sub v22, v22, v18
+	WORD $0x4f3f06cd // sshr #1 v13, v22
+	FMOVQ 192(R15), F24
+	WORD $0x6ead86d6 // sub v22, v22, v13
+	WORD $0x4eb885ad // add v13, v13, v24
+	WORD $0x4f3755ad // shl #23 v13, v13
+	WORD $0x6e2ddd8c // fmul v12, v12, v13
+	WORD $0x4eb886d6 // add v22, v22, v24
+	WORD $0x4f3756d6 // shl #23 v22, v22
+	WORD $0x6e36dd8c // fmul v12, v12, v22
+	FMOVQ 176(R15), F26
+	WORD $0x4e2cd74f // fadd v15, v26, v12
+	WORD $0x6e2fff7e // fdiv v30, v27, v15
+	FMOVQ 48(R2), F28
+	WORD $0x6e3cdfc0 // fmul v0, v30, v28
+	FMOVQ F0, 48(R0)
+	ADD $64, R0
+	ADD $64, R1
+	ADD $64, R2
+	SUBS $1, R3
+	BNE loop
+	RET
+
+// func addNEON(dst, x *float32, blocks int)
+TEXT ·addNEON(SB), NOSPLIT, $0-24
+	MOVD dst+0(FP), R0
+	MOVD x+8(FP), R1
+	MOVD blocks+16(FP), R2
+
+loop:
+	FMOVQ 0(R0), F0
+	FMOVQ 0(R1), F1
+	WORD $0x4e21d402 // fadd v2, v0, v1
+	FMOVQ F2, 0(R0)
+	FMOVQ 16(R0), F3
+	FMOVQ 16(R1), F4
+	WORD $0x4e24d465 // fadd v5, v3, v4
+	FMOVQ F5, 16(R0)
+	FMOVQ 32(R0), F6
+	FMOVQ 32(R1), F7
+	WORD $0x4e27d4c8 // fadd v8, v6, v7
+	FMOVQ F8, 32(R0)
+	FMOVQ 48(R0), F9
+	FMOVQ 48(R1), F10
+	WORD $0x4e2ad52b // fadd v11, v9, v10
+	FMOVQ F11, 48(R0)
+	ADD $64, R0
+	ADD $64, R1
+	SUBS $1, R2
+	BNE loop
+	RET
+
+// func scaleNEON(x *float32, s float32, blocks int)
+TEXT ·scaleNEON(SB), NOSPLIT, $0-24
+	MOVD x+0(FP), R0
+	FMOVS s+8(FP), F0
+	VDUP V0.S[0], V0.S4
+	MOVD blocks+16(FP), R1
+
+loop:
+	FMOVQ 0(R0), F1
+	WORD $0x6e20dc22 // fmul v2, v1, v0
+	FMOVQ F2, 0(R0)
+	FMOVQ 16(R0), F3
+	WORD $0x6e20dc64 // fmul v4, v3, v0
+	FMOVQ F4, 16(R0)
+	FMOVQ 32(R0), F5
+	WORD $0x6e20dca6 // fmul v6, v5, v0
+	FMOVQ F6, 32(R0)
+	FMOVQ 48(R0), F7
+	WORD $0x6e20dce8 // fmul v8, v7, v0
+	FMOVQ F8, 48(R0)
+	ADD $64, R0
+	SUBS $1, R1
+	BNE loop
+	RET
+
+// func scaleMulNEON(dst, x, weight *float32, r float32, blocks int)
+TEXT ·scaleMulNEON(SB), NOSPLIT, $0-40
+	MOVD dst+0(FP), R0
+	MOVD x+8(FP), R1
+	MOVD weight+16(FP), R2
+	FMOVS r+24(FP), F0
+	VDUP V0.S[0], V0.S4
+	MOVD blocks+32(FP), R3
+
+loop:
+	FMOVQ 0(R2), F1
+	FMOVQ 0(R1), F2
+	WORD $0x6e20dc43 // fmul v3, v2, v0
+	WORD $0x6e23dc24 // fmul v4, v1, v3
+	FMOVQ F4, 0(R0)
+	FMOVQ 16(R2), F5
+	FMOVQ 16(R1), F6
+	WORD $0x6e20dcc7 // fmul v7, v6, v0
+	WORD $0x6e27dca8 // fmul v8, v5, v7
+	FMOVQ F8, 16(R0)
+	FMOVQ 32(R2), F9
+	FMOVQ 32(R1), F10
+	WORD $0x6e20dd4b // fmul v11, v10, v0
+	WORD $0x6e2bdd2c // fmul v12, v9, v11
+	FMOVQ F12, 32(R0)
+	FMOVQ 48(R2), F13
+	FMOVQ 48(R1), F14
+	WORD $0x6e20ddcf // fmul v15, v14, v0
+	WORD $0x6e2fddb0 // fmul v16, v13, v15
+	FMOVQ F16, 48(R0)
+	ADD $64, R0
+	ADD $64, R1
+	ADD $64, R2
+	SUBS $1, R3
+	BNE loop
+	RET
+
+// func addScaledNEON(dst, x *float32, s float32, blocks int)
+TEXT ·addScaledNEON(SB), NOSPLIT, $0-32
+	MOVD dst+0(FP), R0
+	MOVD x+8(FP), R1
+	FMOVS s+16(FP), F0
+	VDUP V0.S[0], V0.S4
+	MOVD blocks+24(FP), R2
+
+loop:
+	FMOVQ 0(R0), F1
+	FMOVQ 0(R1), F2
+	WORD $0x4e20cc41 // fmla v1, v2, v0
+	FMOVQ F1, 0(R0)
+	FMOVQ 16(R0), F3
+	FMOVQ 16(R1), F4
+	WORD $0x4e20cc83 // fmla v3, v4, v0
+	FMOVQ F3, 16(R0)
+	FMOVQ 32(R0), F5
+	FMOVQ 32(R1), F6
+	WORD $0x4e20ccc5 // fmla v5, v6, v0
+	FMOVQ F5, 32(R0)
+	FMOVQ 48(R0), F7
+	FMOVQ 48(R1), F8
+	WORD $0x4e20cd07 // fmla v7, v8, v0
+	FMOVQ F7, 48(R0)
+	ADD $64, R0
+	ADD $64, R1
+	SUBS $1, R2
+	BNE loop
+	RET
+
+// func ropeNEON(lo, hi, cos, sin *float32, blocks int)
+TEXT ·ropeNEON(SB), NOSPLIT, $0-40
+	MOVD lo+0(FP), R0
+	MOVD hi+8(FP), R1
+	MOVD cos+16(FP), R2
+	MOVD sin+24(FP), R3
+	MOVD blocks+32(FP), R4
+
+loop:
+	FMOVQ 0(R0), F0
+	FMOVQ 0(R1), F1
+	FMOVQ 0(R2), F2
+	FMOVQ 0(R3), F3
+	WORD $0x6e22dc04 // fmul v4, v0, v2
+	WORD $0x6e23dc25 // fmul v5, v1, v3
+	WORD $0x4ea5d486 // fsub v6, v4, v5
+	FMOVQ F6, 0(R0)
+	WORD $0x6e22dc27 // fmul v7, v1, v2
+	WORD $0x6e23dc08 // fmul v8, v0, v3
+	WORD $0x4e28d4e9 // fadd v9, v7, v8
+	FMOVQ F9, 0(R1)
+	FMOVQ 16(R0), F10
+	FMOVQ 16(R1), F11
+	FMOVQ 16(R2), F12
+	FMOVQ 16(R3), F13
+	WORD $0x6e2cdd4e // fmul v14, v10, v12
+	WORD $0x6e2ddd6f // fmul v15, v11, v13
+	WORD $0x4eafd5d0 // fsub v16, v14, v15
+	FMOVQ F16, 16(R0)
+	WORD $0x6e2cdd71 // fmul v17, v11, v12
+	WORD $0x6e2ddd52 // fmul v18, v10, v13
+	WORD $0x4e32d633 // fadd v19, v17, v18
+	FMOVQ F19, 16(R1)
+	FMOVQ 32(R0), F20
+	FMOVQ 32(R1), F21
+	FMOVQ 32(R2), F22
+	FMOVQ 32(R3), F23
+	WORD $0x6e36de98 // fmul v24, v20, v22
+	WORD $0x6e37deb9 // fmul v25, v21, v23
+	WORD $0x4eb9d71a // fsub v26, v24, v25
+	FMOVQ F26, 32(R0)
+	WORD $0x6e36debb // fmul v27, v21, v22
+	WORD $0x6e37de9c // fmul v28, v20, v23
+	WORD $0x4e3cd77d // fadd v29, v27, v28
+	FMOVQ F29, 32(R1)
+	FMOVQ 48(R0), F30
+	FMOVQ 48(R1), F31
+	FMOVQ 48(R2), F4
+	FMOVQ 48(R3), F5
+	WORD $0x6e24dfc6 // fmul v6, v30, v4
+	WORD $0x6e25dfe1 // fmul v1, v31, v5
+	WORD $0x4ea1d4c2 // fsub v2, v6, v1
+	FMOVQ F2, 48(R0)
+	WORD $0x6e24dfe0 // fmul v0, v31, v4
+	WORD $0x6e25dfc3 // fmul v3, v30, v5
+	WORD $0x4e23d407 // fadd v7, v0, v3
+	FMOVQ F7, 48(R1)
+	ADD $64, R0
+	ADD $64, R1
+	ADD $64, R2
+	ADD $64, R3
+	SUBS $1, R4
+	BNE loop
+	RET
+
+// func siluMulGradNEON(grad, gate, up *float32, blocks int)
+TEXT ·siluMulGradNEON(SB), NOSPLIT, $0-32
+	MOVD grad+0(FP), R0
+	MOVD gate+8(FP), R1
+	MOVD up+16(FP), R2
+	MOVD $constants<>(SB), R15
+	MOVD blocks+24(FP), R3
+
+loop:
+	WORD $0x6e201c00 // eor v0, v0, v0
+	FMOVQ 0(R1), F1
+	FMOVQ 176(R15), F2
+	FMOVQ 176(R15), F3
+	WORD $0x4ea1d404 // fsub v4, v0, v1
+	FMOVQ 0(R15), F5
+	WORD $0x4ea5f486 // fmin v6, v4, v5
+	FMOVQ 16(R15), F7
+	WORD $0x4e27f4c6 // fmax v6, v6, v7
+	FMOVQ 48(R15), F8
+	WORD $0x4ea81d09 // orr v9, v8, v8
+	FMOVQ 32(R15), F10
+	WORD $0x4e2accc9 // fmla v9, v6, v10
+	WORD $0x4ea8d52b // fsub v11, v9, v8
+	FMOVQ 64(R15), F12
+	WORD $0x4eaccd66 // fmls v6, v11, v12
+	FMOVQ 80(R15), F13
+	WORD $0x4eadcd66 // fmls v6, v11, v13
+	FMOVQ 160(R15), F14
+	FMOVQ 144(R15), F15
+	WORD $0x4e26cdcf // fmla v15, v14, v6
+	FMOVQ 128(R15), F16
+	WORD $0x4e26cdf0 // fmla v16, v15, v6
+	FMOVQ 112(R15), F17
+	WORD $0x4e26ce11 // fmla v17, v16, v6
+	FMOVQ 96(R15), F18
+	WORD $0x4e26ce32 // fmla v18, v17, v6
+	FMOVQ 176(R15), F19
+	WORD $0x4e26ce53 // fmla v19, v18, v6
+	FMOVQ 176(R15), F20
+	WORD $0x4e26ce74 // fmla v20, v19, v6
+	WORD $0x6ea88529 // sub v9, v9, v8
+	WORD $0x4f3f0535 // sshr #1 v21, v9
+	FMOVQ 192(R15), F22
+	WORD $0x6eb58529 // sub v9, v9, v21
+	WORD $0x4eb686b5 // add v21, v21, v22
+	WORD $0x4f3756b5 // shl #23 v21, v21
+	WORD $0x6e35de94 // fmul v20, v20, v21
+	WORD $0x4eb68529 // add v9, v9, v22
+	WORD $0x4f375529 // shl #23 v9, v9
+	WORD $0x6e29de94 // fmul v20, v20, v9
+	WORD $0x4e34d477 // fadd v23, v3, v20
+	WORD $0x6e37fc58 // fdiv v24, v2, v23
+	WORD $0x6e38dc39 // fmul v25, v1, v24
+	WORD $0x4eb81f1a // orr v26, v24, v24
+	FMOVQ 176(R15), F27
+	WORD $0x4eb8d77c // fsub v28, v27, v24
+	WORD $0x4e3ccf3a // fmla v26, v25, v28
+	FMOVQ 0(R0), F29
+	FMOVQ 0(R2), F30
+	WORD $0x6e3edf3f // fmul v31, v25, v30
+	FMOVQ F31, 0(R0)
+	WORD $0x6e3edfa0 // fmul v0, v29, v30
+	WORD $0x6e3adc04 // fmul v4, v0, v26
+	FMOVQ F4, 0(R1)
+	WORD $0x6e39dfa5 // fmul v5, v29, v25
+	FMOVQ F5, 0(R2)
+	WORD $0x6e271ce7 // eor v7, v7, v7
+	FMOVQ 16(R1), F10
+	FMOVQ 176(R15), F12
+	FMOVQ 176(R15), F11
+	WORD $0x4eaad4ed // fsub v13, v7, v10
+	FMOVQ 0(R15), F14
+	WORD $0x4eaef5af // fmin v15, v13, v14
+	FMOVQ 16(R15), F16
+	WORD $0x4e30f5ef // fmax v15, v15, v16
+	FMOVQ 48(R15), F17
+	WORD $0x4eb11e32 // orr v18, v17, v17
+	FMOVQ 32(R15), F19
+	WORD $0x4e33cdf2 // fmla v18, v15, v19
+	WORD $0x4eb1d646 // fsub v6, v18, v17
+	FMOVQ 64(R15), F8
+	WORD $0x4ea8cccf // fmls v15, v6, v8
+	FMOVQ 80(R15), F21
+	WORD $0x4eb5cccf // fmls v15, v6, v21
+	FMOVQ 160(R15), F22
+	FMOVQ 144(R15), F9
+	WORD $0x4e2fcec9 // fmla v9, v22, v15
+	FMOVQ 128(R15), F3
+	WORD $0x4e2fcd23 // fmla v3, v9, v15
+	FMOVQ 112(R15), F20
+	WORD $0x4e2fcc74 // fmla v20, v3, v15
+	FMOVQ 96(R15), F2
+	WORD $0x4e2fce82 // fmla v2, v20, v15
+	FMOVQ 176(R15), F23
+	WORD $0x4e2fcc57 // fmla v23, v2, v15
+	FMOVQ 176(R15), F1
+	WORD $0x4e2fcee1 // fmla v1, v23, v15
+	WORD $0x6eb18652 // sub v18, v18, v17
+	WORD $0x4f3f065b // sshr #1 v27, v18
+	FMOVQ 192(R15), F24
+	WORD $0x6ebb8652 // sub v18, v18, v27
+	WORD $0x4eb8877b // add v27, v27, v24
+	WORD $0x4f37577b // shl #23 v27, v27
+	WORD $0x6e3bdc21 // fmul v1, v1, v27
+	WORD $0x4eb88652 // add v18, v18, v24
+	WORD $0x4f375652 // shl #23 v18, v18
+	WORD $0x6e32dc21 // fmul v1, v1, v18
+	WORD $0x4e21d57c // fadd v28, v11, v1
+	WORD $0x6e3cfd9f // fdiv v31, v12, v28
+	WORD $0x6e3fdd5e // fmul v30, v10, v31
+	WORD $0x4ebf1fe0 // orr v0, v31, v31
+	FMOVQ 176(R15), F26
+	WORD $0x4ebfd744 // fsub v4, v26, v31
+	WORD $0x4e24cfc0 // fmla v0, v30, v4
+	FMOVQ 16(R0), F29
+	FMOVQ 16(R2), F25
+	WORD $0x6e39dfc5 // fmul v5, v30, v25
+	FMOVQ F5, 16(R0)
+	WORD $0x6e39dfa7 // fmul v7, v29, v25
+	WORD $0x6e20dced // fmul v13, v7, v0
+	FMOVQ F13, 16(R1)
+	WORD $0x6e3edfae // fmul v14, v29, v30
+	FMOVQ F14, 16(R2)
+	WORD $0x6e301e10 // eor v16, v16, v16
+	FMOVQ 32(R1), F19
+	FMOVQ 176(R15), F8
+	FMOVQ 176(R15), F6
+	WORD $0x4eb3d615 // fsub v21, v16, v19
+	FMOVQ 0(R15), F22
+	WORD $0x4eb6f6a9 // fmin v9, v21, v22
+	FMOVQ 16(R15), F3
+	WORD $0x4e23f529 // fmax v9, v9, v3
+	FMOVQ 48(R15), F20
+	WORD $0x4eb41e82 // orr v2, v20, v20
+	FMOVQ 32(R15), F23
+	WORD $0x4e37cd22 // fmla v2, v9, v23
+	WORD $0x4eb4d44f // fsub v15, v2, v20
+	FMOVQ 64(R15), F17
+	WORD $0x4eb1cde9 // fmls v9, v15, v17
+	FMOVQ 80(R15), F27
+	WORD $0x4ebbcde9 // fmls v9, v15, v27
+	FMOVQ 160(R15), F24
+	FMOVQ 144(R15), F18
+	WORD $0x4e29cf12 // fmla v18, v24, v9
+	FMOVQ 128(R15), F11
+	WORD $0x4e29ce4b // fmla v11, v18, v9
+	FMOVQ 112(R15), F1
+	WORD $0x4e29cd61 // fmla v1, v11, v9
+	FMOVQ 96(R15), F12
+	WORD $0x4e29cc2c // fmla v12, v1, v9
+	FMOVQ 176(R15), F28
+	WORD $0x4e29cd9c // fmla v28, v12, v9
+	FMOVQ 176(R15), F10
+	WORD $0x4e29cf8a // fmla v10, v28, v9
+	WORD $0x6eb48442 // sub v2, v2, v20
+	WORD $0x4f3f045a // sshr #1 v26, v2
+	FMOVQ 192(R15), F31
+	WORD $0x6eba8442 // sub v2, v2, v26
+	WORD $0x4ebf875a // add v26, v26, v31
+	WORD $0x4f37575a // shl #23 v26, v26
+	WORD $0x6e3add4a // fmul v10, v10, v26
+	WORD $0x4ebf8442 // add v2, v2, v31
+	WORD $0x4f375442 // shl #23 v2, v2
+	WORD $0x6e22dd4a // fmul v10, v10, v2
+	WORD $0x4e2ad4c4 // fadd v4, v6, v10
+	WORD $0x6e24fd05 // fdiv v5, v8, v4
+	WORD $0x6e25de79 // fmul v25, v19, v5
+	WORD $0x4ea51ca7 // orr v7, v5, v5
+	FMOVQ 176(R15), F0
+	WORD $0x4ea5d40d // fsub v13, v0, v5
+	WORD $0x4e2dcf27 // fmla v7, v25, v13
+	FMOVQ 32(R0), F29
+	FMOVQ 32(R2), F30
+	WORD $0x6e3edf2e // fmul v14, v25, v30
+	FMOVQ F14, 32(R0)
+	WORD $0x6e3edfb0 // fmul v16, v29, v30
+	WORD $0x6e27de15 // fmul v21, v16, v7
+	FMOVQ F21, 32(R1)
+	WORD $0x6e39dfb6 // fmul v22, v29, v25
+	FMOVQ F22, 32(R2)
+	WORD $0x6e231c63 // eor v3, v3, v3
+	FMOVQ 48(R1), F23
+	FMOVQ 176(R15), F17
+	FMOVQ 176(R15), F15
+	WORD $0x4eb7d47b // fsub v27, v3, v23
+	FMOVQ 0(R15), F24
+	WORD $0x4eb8f772 // fmin v18, v27, v24
+	FMOVQ 16(R15), F11
+	WORD $0x4e2bf652 // fmax v18, v18, v11
+	FMOVQ 48(R15), F1
+	WORD $0x4ea11c2c // orr v12, v1, v1
+	FMOVQ 32(R15), F28
+	WORD $0x4e3cce4c // fmla v12, v18, v28
+	WORD $0x4ea1d589 // fsub v9, v12, v1
+	FMOVQ 64(R15), F20
+	WORD $0x4eb4cd32 // fmls v18, v9, v20
+	FMOVQ 80(R15), F26
+	WORD $0x4ebacd32 // fmls v18, v9, v26
+	FMOVQ 160(R15), F31
+	FMOVQ 144(R15), F2
+	WORD $0x4e32cfe2 // fmla v2, v31, v18
+	FMOVQ 128(R15), F6
+	WORD $0x4e32cc46 // fmla v6, v2, v18
+	FMOVQ 112(R15), F10
+	WORD $0x4e32ccca // fmla v10, v6, v18
+	FMOVQ 96(R15), F8
+	WORD $0x4e32cd48 // fmla v8, v10, v18
+	FMOVQ 176(R15), F4
+	WORD $0x4e32cd04 // fmla v4, v8, v18
+	FMOVQ 176(R15), F19
+	WORD $0x4e32cc93 // fmla v19, v4, v18
+	WORD $0x6ea1858c // sub v12, v12, v1
+	WORD $0x4f3f0580 // sshr #1 v0, v12
+	FMOVQ 192(R15), F5
+	WORD $0x6ea0858c // sub v12, v12, v0
+	WORD $0x4ea58400 // add v0, v0, v5
+	WORD $0x4f375400 // shl #23 v0, v0
+	WORD $0x6e20de73 // fmul v19, v19, v0
+	WORD $0x4ea5858c // add v12, v12, v5
+	WORD $0x4f37558c // shl #23 v12, v12
+	WORD $0x6e2cde73 // fmul v19, v19, v12
+	WORD $0x4e33d5ed // fadd v13, v15, v19
+	WORD $0x6e2dfe2e // fdiv v14, v17, v13
+	WORD $0x6e2edefe // fmul v30, v23, v14
+	WORD $0x4eae1dd0 // orr v16, v14, v14
+	FMOVQ 176(R15), F7
+	WORD $0x4eaed4f5 // fsub v21, v7, v14
+	WORD $0x4e35cfd0 // fmla v16, v30, v21
+	FMOVQ 48(R0), F29
+	FMOVQ 48(R2), F25
+	WORD $0x6e39dfd6 // fmul v22, v30, v25
+	FMOVQ F22, 48(R0)
+	WORD $0x6e39dfa3 // fmul v3, v29, v25
+	WORD $0x6e30dc7b // fmul v27, v3, v16
+	FMOVQ F27, 48(R1)
+	WORD $0x6e3edfb8 // fmul v24, v29, v30
+	FMOVQ F24, 48(R2)
+	ADD $64, R0
+	ADD $64, R1
+	ADD $64, R2
+	SUBS $1, R3
+	BNE loop
+	RET
+
+// func softmaxGradNEON(grad, p *float32, mean float32, blocks int)
+TEXT ·softmaxGradNEON(SB), NOSPLIT, $0-32
+	MOVD grad+0(FP), R0
+	MOVD p+8(FP), R1
+	FMOVS mean+16(FP), F0
+	VDUP V0.S[0], V0.S4
+	MOVD blocks+24(FP), R2
+
+loop:
+	FMOVQ 0(R1), F1
+	FMOVQ 0(R0), F2
+	WORD $0x4ea0d443 // fsub v3, v2, v0
+	WORD $0x6e23dc24 // fmul v4, v1, v3
+	FMOVQ F4, 0(R0)
+	FMOVQ 16(R1), F5
+	FMOVQ 16(R0), F6
+	WORD $0x4ea0d4c7 // fsub v7, v6, v0
+	WORD $0x6e27dca8 // fmul v8, v5, v7
+	FMOVQ F8, 16(R0)
+	FMOVQ 32(R1), F9
+	FMOVQ 32(R0), F10
+	WORD $0x4ea0d54b // fsub v11, v10, v0
+	WORD $0x6e2bdd2c // fmul v12, v9, v11
+	FMOVQ F12, 32(R0)
+	FMOVQ 48(R1), F13
+	FMOVQ 48(R0), F14
+	WORD $0x4ea0d5cf // fsub v15, v14, v0
+	WORD $0x6e2fddb0 // fmul v16, v13, v15
+	FMOVQ F16, 48(R0)
+	ADD $64, R0
+	ADD $64, R1
+	SUBS $1, R2
+	BNE loop
+	RET
+
+// func normGradNEON(dst, grad, x, weight *float32, r, k float32, blocks int)
+TEXT ·normGradNEON(SB), NOSPLIT, $0-48
+	MOVD dst+0(FP), R0
+	MOVD grad+8(FP), R1
+	MOVD x+16(FP), R2
+	MOVD weight+24(FP), R3
+	FMOVS r+32(FP), F0
+	VDUP V0.S[0], V0.S4
+	FMOVS k+36(FP), F1
+	VDUP V1.S[0], V1.S4
+	MOVD blocks+40(FP), R4
+
+loop:
+	FMOVQ 0(R1), F2
+	FMOVQ 0(R2), F3
+	FMOVQ 0(R0), F4
+	FMOVQ 0(R3), F5
+	WORD $0x6e25dc46 // fmul v6, v2, v5
+	WORD $0x6e20dcc7 // fmul v7, v6, v0
+	WORD $0x6e21dc68 // fmul v8, v3, v1
+	WORD $0x4ea8d4e9 // fsub v9, v7, v8
+	WORD $0x4e29d48a // fadd v10, v4, v9
+	FMOVQ F10, 0(R0)
+	WORD $0x6e20dc6b // fmul v11, v3, v0
+	WORD $0x6e2bdc4c // fmul v12, v2, v11
+	FMOVQ F12, 0(R1)
+	FMOVQ 16(R1), F13
+	FMOVQ 16(R2), F14
+	FMOVQ 16(R0), F15
+	FMOVQ 16(R3), F16
+	WORD $0x6e30ddb1 // fmul v17, v13, v16
+	WORD $0x6e20de32 // fmul v18, v17, v0
+	WORD $0x6e21ddd3 // fmul v19, v14, v1
+	WORD $0x4eb3d654 // fsub v20, v18, v19
+	WORD $0x4e34d5f5 // fadd v21, v15, v20
+	FMOVQ F21, 16(R0)
+	WORD $0x6e20ddd6 // fmul v22, v14, v0
+	WORD $0x6e36ddb7 // fmul v23, v13, v22
+	FMOVQ F23, 16(R1)
+	FMOVQ 32(R1), F24
+	FMOVQ 32(R2), F25
+	FMOVQ 32(R0), F26
+	FMOVQ 32(R3), F27
+	WORD $0x6e3bdf1c // fmul v28, v24, v27
+	WORD $0x6e20df9d // fmul v29, v28, v0
+	WORD $0x6e21df3e // fmul v30, v25, v1
+	WORD $0x4ebed7bf // fsub v31, v29, v30
+	WORD $0x4e3fd745 // fadd v5, v26, v31
+	FMOVQ F5, 32(R0)
+	WORD $0x6e20df26 // fmul v6, v25, v0
+	WORD $0x6e26df07 // fmul v7, v24, v6
+	FMOVQ F7, 32(R1)
+	FMOVQ 48(R1), F8
+	FMOVQ 48(R2), F4
+	FMOVQ 48(R0), F9
+	FMOVQ 48(R3), F10
+	WORD $0x6e2add03 // fmul v3, v8, v10
+	WORD $0x6e20dc62 // fmul v2, v3, v0
+	WORD $0x6e21dc8b // fmul v11, v4, v1
+	WORD $0x4eabd44c // fsub v12, v2, v11
+	WORD $0x4e2cd530 // fadd v16, v9, v12
+	FMOVQ F16, 48(R0)
+	WORD $0x6e20dc91 // fmul v17, v4, v0
+	WORD $0x6e31dd12 // fmul v18, v8, v17
+	FMOVQ F18, 48(R1)
+	ADD $64, R0
+	ADD $64, R1
+	ADD $64, R2
+	ADD $64, R3
+	SUBS $1, R4
+	BNE loop
+	RET
+
+// func geluMulNEON(dst, gate, up *float32, blocks int)
+TEXT ·geluMulNEON(SB), NOSPLIT, $0-32
+	MOVD dst+0(FP), R0
+	MOVD gate+8(FP), R1
+	MOVD up+16(FP), R2
+	MOVD $constants<>(SB), R15
+	MOVD blocks+24(FP), R3
+
+loop:
+	FMOVQ 0(R1), F0
+	WORD $0x6e211c21 // eor v1, v1, v1
+	WORD $0x6e20dc02 // fmul v2, v0, v0
+	FMOVQ 208(R15), F3
+	FMOVQ 224(R15), F4
+	WORD $0x4e24cc43 // fmla v3, v2, v4
+	FMOVQ 176(R15), F5
+	FMOVQ 176(R15), F6
+	WORD $0x6e23dc07 // fmul v7, v0, v3
+	WORD $0x4ea7d428 // fsub v8, v1, v7
+	FMOVQ 0(R15), F9
+	WORD $0x4ea9f50a // fmin v10, v8, v9
+	FMOVQ 16(R15), F11
+	WORD $0x4e2bf54a // fmax v10, v10, v11
+	FMOVQ 48(R15), F12
+	WORD $0x4eac1d8d // orr v13, v12, v12
+	FMOVQ 32(R15), F14
+	WORD $0x4e2ecd4d // fmla v13, v10, v14
+	WORD $0x4eacd5af // fsub v15, v13, v12
+	FMOVQ 64(R15), F16
+	WORD $0x4eb0cdea // fmls v10, v15, v16
+	FMOVQ 80(R15), F17
+	WORD $0x4eb1cdea // fmls v10, v15, v17
+	FMOVQ 160(R15), F18
+	FMOVQ 144(R15), F19
+	WORD $0x4e2ace53 // fmla v19, v18, v10
+	FMOVQ 128(R15), F20
+	WORD $0x4e2ace74 // fmla v20, v19, v10
+	FMOVQ 112(R15), F21
+	WORD $0x4e2ace95 // fmla v21, v20, v10
+	FMOVQ 96(R15), F22
+	WORD $0x4e2aceb6 // fmla v22, v21, v10
+	FMOVQ 176(R15), F23
+	WORD $0x4e2aced7 // fmla v23, v22, v10
+	FMOVQ 176(R15), F24
+	WORD $0x4e2acef8 // fmla v24, v23, v10
+	WORD $0x6eac85ad // sub v13, v13, v12
+	WORD $0x4f3f05b9 // sshr #1 v25, v13
+	FMOVQ 192(R15), F26
+	WORD $0x6eb985ad // sub v13, v13, v25
+	WORD $0x4eba8739 // add v25, v25, v26
+	WORD $0x4f375739 // shl #23 v25, v25
+	WORD $0x6e39df18 // fmul v24, v24, v25
+	WORD $0x4eba85ad // add v13, v13, v26
+	WORD $0x4f3755ad // shl #23 v13, v13
+	WORD $0x6e2ddf18 // fmul v24, v24, v13
+	WORD $0x4e38d4db // fadd v27, v6, v24
+	WORD $0x6e3bfcbc // fdiv v28, v5, v27
+	WORD $0x6e3cdc1d // fmul v29, v0, v28
+	FMOVQ 0(R2), F30
+	WORD $0x6e3edfbf // fmul v31, v29, v30
+	FMOVQ F31, 0(R0)
+	FMOVQ 16(R1), F2
+	WORD $0x6e241c84 // eor v4, v4, v4
+	WORD $0x6e22dc43 // fmul v3, v2, v2
+	FMOVQ 208(R15), F1
+	FMOVQ 224(R15), F7
+	WORD $0x4e27cc61 // fmla v1, v3, v7
+	FMOVQ 176(R15), F8
+	FMOVQ 176(R15), F9
+	WORD $0x6e21dc4b // fmul v11, v2, v1
+	WORD $0x4eabd48e // fsub v14, v4, v11
+	FMOVQ 0(R15), F16
+	WORD $0x4eb0f5cf // fmin v15, v14, v16
+	FMOVQ 16(R15), F17
+	WORD $0x4e31f5ef // fmax v15, v15, v17
+	FMOVQ 48(R15), F18
+	WORD $0x4eb21e53 // orr v19, v18, v18
+	FMOVQ 32(R15), F20
+	WORD $0x4e34cdf3 // fmla v19, v15, v20
+	WORD $0x4eb2d675 // fsub v21, v19, v18
+	FMOVQ 64(R15), F22
+	WORD $0x4eb6ceaf // fmls v15, v21, v22
+	FMOVQ 80(R15), F23
+	WORD $0x4eb7ceaf // fmls v15, v21, v23
+	FMOVQ 160(R15), F10
+	FMOVQ 144(R15), F12
+	WORD $0x4e2fcd4c // fmla v12, v10, v15
+	FMOVQ 128(R15), F25
+	WORD $0x4e2fcd99 // fmla v25, v12, v15
+	FMOVQ 112(R15), F26
+	WORD $0x4e2fcf3a // fmla v26, v25, v15
+	FMOVQ 96(R15), F13
+	WORD $0x4e2fcf4d // fmla v13, v26, v15
+	FMOVQ 176(R15), F6
+	WORD $0x4e2fcda6 // fmla v6, v13, v15
+	FMOVQ 176(R15), F24
+	WORD $0x4e2fccd8 // fmla v24, v6, v15
+	WORD $0x6eb28673 // sub v19, v19, v18
+	WORD $0x4f3f0665 // sshr #1 v5, v19
+	FMOVQ 192(R15), F27
+	WORD $0x6ea58673 // sub v19, v19, v5
+	WORD $0x4ebb84a5 // add v5, v5, v27
+	WORD $0x4f3754a5 // shl #23 v5, v5
+	WORD $0x6e25df18 // fmul v24, v24, v5
+	WORD $0x4ebb8673 // add v19, v19, v27
+	WORD $0x4f375673 // shl #23 v19, v19
+	WORD $0x6e33df18 // fmul v24, v24, v19
+	WORD $0x4e38d520 // fadd v0, v9, v24
+	WORD $0x6e20fd1c // fdiv v28, v8, v0
+	WORD $0x6e3cdc5d // fmul v29, v2, v28
+	FMOVQ 16(R2), F30
+	WORD $0x6e3edfbf // fmul v31, v29, v30
+	FMOVQ F31, 16(R0)
+	FMOVQ 32(R1), F3
+	WORD $0x6e271ce7 // eor v7, v7, v7
+	WORD $0x6e23dc61 // fmul v1, v3, v3
+	FMOVQ 208(R15), F4
+	FMOVQ 224(R15), F11
+	WORD $0x4e2bcc24 // fmla v4, v1, v11
+	FMOVQ 176(R15), F14
+	FMOVQ 176(R15), F16
+	WORD $0x6e24dc71 // fmul v17, v3, v4
+	WORD $0x4eb1d4f4 // fsub v20, v7, v17
+	FMOVQ 0(R15), F22
+	WORD $0x4eb6f695 // fmin v21, v20, v22
+	FMOVQ 16(R15), F23
+	WORD $0x4e37f6b5 // fmax v21, v21, v23
+	FMOVQ 48(R15), F10
+	WORD $0x4eaa1d4c // orr v12, v10, v10
+	FMOVQ 32(R15), F25
+	WORD $0x4e39ceac // fmla v12, v21, v25
+	WORD $0x4eaad59a // fsub v26, v12, v10
+	FMOVQ 64(R15), F13
+	WORD $0x4eadcf55 // fmls v21, v26, v13
+	FMOVQ 80(R15), F6
+	WORD $0x4ea6cf55 // fmls v21, v26, v6
+	FMOVQ 160(R15), F15
+	FMOVQ 144(R15), F18
+	WORD $0x4e35cdf2 // fmla v18, v15, v21
+	FMOVQ 128(R15), F5
+	WORD $0x4e35ce45 // fmla v5, v18, v21
+	FMOVQ 112(R15), F27
+	WORD $0x4e35ccbb // fmla v27, v5, v21
+	FMOVQ 96(R15), F19
+	WORD $0x4e35cf73 // fmla v19, v27, v21
+	FMOVQ 176(R15), F9
+	WORD $0x4e35ce69 // fmla v9, v19, v21
+	FMOVQ 176(R15), F24
+	WORD $0x4e35cd38 // fmla v24, v9, v21
+	WORD $0x6eaa858c // sub v12, v12, v10
+	WORD $0x4f3f0588 // sshr #1 v8, v12
+	FMOVQ 192(R15), F0
+	WORD $0x6ea8858c // sub v12, v12, v8
+	WORD $0x4ea08508 // add v8, v8, v0
+	WORD $0x4f375508 // shl #23 v8, v8
+	WORD $0x6e28df18 // fmul v24, v24, v8
+	WORD $0x4ea0858c // add v12, v12, v0
+	WORD $0x4f37558c // shl #23 v12, v12
+	WORD $0x6e2cdf18 // fmul v24, v24, v12
+	WORD $0x4e38d602 // fadd v2, v16, v24
+	WORD $0x6e22fddc // fdiv v28, v14, v2
+	WORD $0x6e3cdc7d // fmul v29, v3, v28
+	FMOVQ 32(R2), F30
+	WORD $0x6e3edfbf // fmul v31, v29, v30
+	FMOVQ F31, 32(R0)
+	FMOVQ 48(R1), F1
+	WORD $0x6e2b1d6b // eor v11, v11, v11
+	WORD $0x6e21dc24 // fmul v4, v1, v1
+	FMOVQ 208(R15), F7
+	FMOVQ 224(R15), F17
+	WORD $0x4e31cc87 // fmla v7, v4, v17
+	FMOVQ 176(R15), F20
+	FMOVQ 176(R15), F22
+	WORD $0x6e27dc37 // fmul v23, v1, v7
+	WORD $0x4eb7d579 // fsub v25, v11, v23
+	FMOVQ 0(R15), F13
+	WORD $0x4eadf73a // fmin v26, v25, v13
+	FMOVQ 16(R15), F6
+	WORD $0x4e26f75a // fmax v26, v26, v6
+	FMOVQ 48(R15), F15
+	WORD $0x4eaf1df2 // orr v18, v15, v15
+	FMOVQ 32(R15), F5
+	WORD $0x4e25cf52 // fmla v18, v26, v5
+	WORD $0x4eafd65b // fsub v27, v18, v15
+	FMOVQ 64(R15), F19
+	WORD $0x4eb3cf7a // fmls v26, v27, v19
+	FMOVQ 80(R15), F9
+	WORD $0x4ea9cf7a // fmls v26, v27, v9
+	FMOVQ 160(R15), F21
+	FMOVQ 144(R15), F10
+	WORD $0x4e3aceaa // fmla v10, v21, v26
+	FMOVQ 128(R15), F8
+	WORD $0x4e3acd48 // fmla v8, v10, v26
+	FMOVQ 112(R15), F0
+	WORD $0x4e3acd00 // fmla v0, v8, v26
+	FMOVQ 96(R15), F12
+	WORD $0x4e3acc0c // fmla v12, v0, v26
+	FMOVQ 176(R15), F16
+	WORD $0x4e3acd90 // fmla v16, v12, v26
+	FMOVQ 176(R15), F24
+	WORD $0x4e3ace18 // fmla v24, v16, v26
+	WORD $0x6eaf8652 // sub v18, v18, v15
+	WORD $0x4f3f064e // sshr #1 v14, v18
+	FMOVQ 192(R15), F2
+	WORD $0x6eae8652 // sub v18, v18, v14
+	WORD $0x4ea285ce // add v14, v14, v2
+	WORD $0x4f3755ce // shl #23 v14, v14
+	WORD $0x6e2edf18 // fmul v24, v24, v14
+	WORD $0x4ea28652 // add v18, v18, v2
+	WORD $0x4f375652 // shl #23 v18, v18
+	WORD $0x6e32df18 // fmul v24, v24, v18
+	WORD $0x4e38d6c3 // fadd v3, v22, v24
+	WORD $0x6e23fe9c // fdiv v28, v20, v3
+	WORD $0x6e3cdc3d // fmul v29, v1, v28
+	FMOVQ 48(R2), F30
+	WORD $0x6e3edfbf // fmul v31, v29, v30
+	FMOVQ F31, 48(R0)
+	ADD $64, R0
+	ADD $64, R1
+	ADD $64, R2
+	SUBS $1, R3
+	BNE loop
+	RET
+
+// func geluMulGradNEON(grad, gate, up *float32, blocks int)
+TEXT ·geluMulGradNEON(SB), NOSPLIT, $0-32
+	MOVD grad+0(FP), R0
+	MOVD gate+8(FP), R1
+	MOVD up+16(FP), R2
+	MOVD $constants<>(SB), R15
+	MOVD blocks+24(FP), R3
+
+loop:
+	FMOVQ 0(R1), F0
+	WORD $0x6e211c21 // eor v1, v1, v1
+	WORD $0x6e20dc02 // fmul v2, v0, v0
+	FMOVQ 208(R15), F3
+	FMOVQ 224(R15), F4
+	WORD $0x4e24cc43 // fmla v3, v2, v4
+	FMOVQ 176(R15), F5
+	FMOVQ 176(R15), F6
+	WORD $0x6e23dc07 // fmul v7, v0, v3
+	WORD $0x4ea7d428 // fsub v8, v1, v7
+	FMOVQ 0(R15), F9
+	WORD $0x4ea9f50a // fmin v10, v8, v9
+	FMOVQ 16(R15), F11
+	WORD $0x4e2bf54a // fmax v10, v10, v11
+	FMOVQ 48(R15), F12
+	WORD $0x4eac1d8d // orr v13, v12, v12
+	FMOVQ 32(R15), F14
+	WORD $0x4e2ecd4d // fmla v13, v10, v14
+	WORD $0x4eacd5af // fsub v15, v13, v12
+	FMOVQ 64(R15), F16
+	WORD $0x4eb0cdea // fmls v10, v15, v16
+	FMOVQ 80(R15), F17
+	WORD $0x4eb1cdea // fmls v10, v15, v17
+	FMOVQ 160(R15), F18
+	FMOVQ 144(R15), F19
+	WORD $0x4e2ace53 // fmla v19, v18, v10
+	FMOVQ 128(R15), F20
+	WORD $0x4e2ace74 // fmla v20, v19, v10
+	FMOVQ 112(R15), F21
+	WORD $0x4e2ace95 // fmla v21, v20, v10
+	FMOVQ 96(R15), F22
+	WORD $0x4e2aceb6 // fmla v22, v21, v10
+	FMOVQ 176(R15), F23
+	WORD $0x4e2aced7 // fmla v23, v22, v10
+	FMOVQ 176(R15), F24
+	WORD $0x4e2acef8 // fmla v24, v23, v10
+	WORD $0x6eac85ad // sub v13, v13, v12
+	WORD $0x4f3f05b9 // sshr #1 v25, v13
+	FMOVQ 192(R15), F26
+	WORD $0x6eb985ad // sub v13, v13, v25
+	WORD $0x4eba8739 // add v25, v25, v26
+	WORD $0x4f375739 // shl #23 v25, v25
+	WORD $0x6e39df18 // fmul v24, v24, v25
+	WORD $0x4eba85ad // add v13, v13, v26
+	WORD $0x4f3755ad // shl #23 v13, v13
+	WORD $0x6e2ddf18 // fmul v24, v24, v13
+	WORD $0x4e38d4db // fadd v27, v6, v24
+	WORD $0x6e3bfcbc // fdiv v28, v5, v27
+	WORD $0x6e3cdc1d // fmul v29, v0, v28
+	FMOVQ 208(R15), F30
+	FMOVQ 240(R15), F31
+	WORD $0x4e3fcc5e // fmla v30, v2, v31
+	FMOVQ 176(R15), F4
+	WORD $0x4ebcd483 // fsub v3, v4, v28
+	WORD $0x6e23dfa1 // fmul v1, v29, v3
+	WORD $0x4e3ecc3c // fmla v28, v1, v30
+	FMOVQ 0(R0), F7
+	FMOVQ 0(R2), F8
+	WORD $0x6e28dfa9 // fmul v9, v29, v8
+	FMOVQ F9, 0(R0)
+	WORD $0x6e28dceb // fmul v11, v7, v8
+	WORD $0x6e3cdd6e // fmul v14, v11, v28
+	FMOVQ F14, 0(R1)
+	WORD $0x6e3ddcf0 // fmul v16, v7, v29
+	FMOVQ F16, 0(R2)
+	FMOVQ 16(R1), F15
+	WORD $0x6e311e31 // eor v17, v17, v17
+	WORD $0x6e2fddf2 // fmul v18, v15, v15
+	FMOVQ 208(R15), F19
+	FMOVQ 224(R15), F20
+	WORD $0x4e34ce53 // fmla v19, v18, v20
+	FMOVQ 176(R15), F21
+	FMOVQ 176(R15), F22
+	WORD $0x6e33ddf7 // fmul v23, v15, v19
+	WORD $0x4eb7d62a // fsub v10, v17, v23
+	FMOVQ 0(R15), F12
+	WORD $0x4eacf559 // fmin v25, v10, v12
+	FMOVQ 16(R15), F26
+	WORD $0x4e3af739 // fmax v25, v25, v26
+	FMOVQ 48(R15), F13
+	WORD $0x4ead1da6 // orr v6, v13, v13
+	FMOVQ 32(R15), F24
+	WORD $0x4e38cf26 // fmla v6, v25, v24
+	WORD $0x4eadd4c5 // fsub v5, v6, v13
+	FMOVQ 64(R15), F27
+	WORD $0x4ebbccb9 // fmls v25, v5, v27
+	FMOVQ 80(R15), F0
+	WORD $0x4ea0ccb9 // fmls v25, v5, v0
+	FMOVQ 160(R15), F2
+	FMOVQ 144(R15), F31
+	WORD $0x4e39cc5f // fmla v31, v2, v25
+	FMOVQ 128(R15), F4
+	WORD $0x4e39cfe4 // fmla v4, v31, v25
+	FMOVQ 112(R15), F3
+	WORD $0x4e39cc83 // fmla v3, v4, v25
+	FMOVQ 96(R15), F1
+	WORD $0x4e39cc61 // fmla v1, v3, v25
+	FMOVQ 176(R15), F30
+	WORD $0x4e39cc3e // fmla v30, v1, v25
+	FMOVQ 176(R15), F9
+	WORD $0x4e39cfc9 // fmla v9, v30, v25
+	WORD $0x6ead84c6 // sub v6, v6, v13
+	WORD $0x4f3f04c8 // sshr #1 v8, v6
+	FMOVQ 192(R15), F11
+	WORD $0x6ea884c6 // sub v6, v6, v8
+	WORD $0x4eab8508 // add v8, v8, v11
+	WORD $0x4f375508 // shl #23 v8, v8
+	WORD $0x6e28dd29 // fmul v9, v9, v8
+	WORD $0x4eab84c6 // add v6, v6, v11
+	WORD $0x4f3754c6 // shl #23 v6, v6
+	WORD $0x6e26dd29 // fmul v9, v9, v6
+	WORD $0x4e29d6dc // fadd v28, v22, v9
+	WORD $0x6e3cfeae // fdiv v14, v21, v28
+	WORD $0x6e2edde7 // fmul v7, v15, v14
+	FMOVQ 208(R15), F29
+	FMOVQ 240(R15), F16
+	WORD $0x4e30ce5d // fmla v29, v18, v16
+	FMOVQ 176(R15), F20
+	WORD $0x4eaed693 // fsub v19, v20, v14
+	WORD $0x6e33dcf1 // fmul v17, v7, v19
+	WORD $0x4e3dce2e // fmla v14, v17, v29
+	FMOVQ 16(R0), F23
+	FMOVQ 16(R2), F10
+	WORD $0x6e2adcec // fmul v12, v7, v10
+	FMOVQ F12, 16(R0)
+	WORD $0x6e2adefa // fmul v26, v23, v10
+	WORD $0x6e2edf58 // fmul v24, v26, v14
+	FMOVQ F24, 16(R1)
+	WORD $0x6e27defb // fmul v27, v23, v7
+	FMOVQ F27, 16(R2)
+	FMOVQ 32(R1), F5
+	WORD $0x6e201c00 // eor v0, v0, v0
+	WORD $0x6e25dca2 // fmul v2, v5, v5
+	FMOVQ 208(R15), F31
+	FMOVQ 224(R15), F4
+	WORD $0x4e24cc5f // fmla v31, v2, v4
+	FMOVQ 176(R15), F3
+	FMOVQ 176(R15), F1
+	WORD $0x6e3fdcbe // fmul v30, v5, v31
+	WORD $0x4ebed419 // fsub v25, v0, v30
+	FMOVQ 0(R15), F13
+	WORD $0x4eadf728 // fmin v8, v25, v13
+	FMOVQ 16(R15), F11
+	WORD $0x4e2bf508 // fmax v8, v8, v11
+	FMOVQ 48(R15), F6
+	WORD $0x4ea61cd6 // orr v22, v6, v6
+	FMOVQ 32(R15), F9
+	WORD $0x4e29cd16 // fmla v22, v8, v9
+	WORD $0x4ea6d6d5 // fsub v21, v22, v6
+	FMOVQ 64(R15), F28
+	WORD $0x4ebccea8 // fmls v8, v21, v28
+	FMOVQ 80(R15), F15
+	WORD $0x4eafcea8 // fmls v8, v21, v15
+	FMOVQ 160(R15), F18
+	FMOVQ 144(R15), F16
+	WORD $0x4e28ce50 // fmla v16, v18, v8
+	FMOVQ 128(R15), F20
+	WORD $0x4e28ce14 // fmla v20, v16, v8
+	FMOVQ 112(R15), F19
+	WORD $0x4e28ce93 // fmla v19, v20, v8
+	FMOVQ 96(R15), F17
+	WORD $0x4e28ce71 // fmla v17, v19, v8
+	FMOVQ 176(R15), F29
+	WORD $0x4e28ce3d // fmla v29, v17, v8
+	FMOVQ 176(R15), F12
+	WORD $0x4e28cfac // fmla v12, v29, v8
+	WORD $0x6ea686d6 // sub v22, v22, v6
+	WORD $0x4f3f06ca // sshr #1 v10, v22
+	FMOVQ 192(R15), F26
+	WORD $0x6eaa86d6 // sub v22, v22, v10
+	WORD $0x4eba854a // add v10, v10, v26
+	WORD $0x4f37554a // shl #23 v10, v10
+	WORD $0x6e2add8c // fmul v12, v12, v10
+	WORD $0x4eba86d6 // add v22, v22, v26
+	WORD $0x4f3756d6 // shl #23 v22, v22
+	WORD $0x6e36dd8c // fmul v12, v12, v22
+	WORD $0x4e2cd42e // fadd v14, v1, v12
+	WORD $0x6e2efc78 // fdiv v24, v3, v14
+	WORD $0x6e38dcb7 // fmul v23, v5, v24
+	FMOVQ 208(R15), F7
+	FMOVQ 240(R15), F27
+	WORD $0x4e3bcc47 // fmla v7, v2, v27
+	FMOVQ 176(R15), F4
+	WORD $0x4eb8d49f // fsub v31, v4, v24
+	WORD $0x6e3fdee0 // fmul v0, v23, v31
+	WORD $0x4e27cc18 // fmla v24, v0, v7
+	FMOVQ 32(R0), F30
+	FMOVQ 32(R2), F25
+	WORD $0x6e39deed // fmul v13, v23, v25
+	FMOVQ F13, 32(R0)
+	WORD $0x6e39dfcb // fmul v11, v30, v25
+	WORD $0x6e38dd69 // fmul v9, v11, v24
+	FMOVQ F9, 32(R1)
+	WORD $0x6e37dfdc // fmul v28, v30, v23
+	FMOVQ F28, 32(R2)
+	FMOVQ 48(R1), F21
+	WORD $0x6e2f1def // eor v15, v15, v15
+	WORD $0x6e35deb2 // fmul v18, v21, v21
+	FMOVQ 208(R15), F16
+	FMOVQ 224(R15), F20
+	WORD $0x4e34ce50 // fmla v16, v18, v20
+	FMOVQ 176(R15), F19
+	FMOVQ 176(R15), F17
+	WORD $0x6e30debd // fmul v29, v21, v16
+	WORD $0x4ebdd5e8 // fsub v8, v15, v29
+	FMOVQ 0(R15), F6
+	WORD $0x4ea6f50a // fmin v10, v8, v6
+	FMOVQ 16(R15), F26
+	WORD $0x4e3af54a // fmax v10, v10, v26
+	FMOVQ 48(R15), F22
+	WORD $0x4eb61ec1 // orr v1, v22, v22
+	FMOVQ 32(R15), F12
+	WORD $0x4e2ccd41 // fmla v1, v10, v12
+	WORD $0x4eb6d423 // fsub v3, v1, v22
+	FMOVQ 64(R15), F14
+	WORD $0x4eaecc6a // fmls v10, v3, v14
+	FMOVQ 80(R15), F5
+	WORD $0x4ea5cc6a // fmls v10, v3, v5
+	FMOVQ 160(R15), F2
+	FMOVQ 144(R15), F27
+	WORD $0x4e2acc5b // fmla v27, v2, v10
+	FMOVQ 128(R15), F4
+	WORD $0x4e2acf64 // fmla v4, v27, v10
+	FMOVQ 112(R15), F31
+	WORD $0x4e2acc9f // fmla v31, v4, v10
+	FMOVQ 96(R15), F0
+	WORD $0x4e2acfe0 // fmla v0, v31, v10
+	FMOVQ 176(R15), F7
+	WORD $0x4e2acc07 // fmla v7, v0, v10
+	FMOVQ 176(R15), F13
+	WORD $0x4e2acced // fmla v13, v7, v10
+	WORD $0x6eb68421 // sub v1, v1, v22
+	WORD $0x4f3f0439 // sshr #1 v25, v1
+	FMOVQ 192(R15), F11
+	WORD $0x6eb98421 // sub v1, v1, v25
+	WORD $0x4eab8739 // add v25, v25, v11
+	WORD $0x4f375739 // shl #23 v25, v25
+	WORD $0x6e39ddad // fmul v13, v13, v25
+	WORD $0x4eab8421 // add v1, v1, v11
+	WORD $0x4f375421 // shl #23 v1, v1
+	WORD $0x6e21ddad // fmul v13, v13, v1
+	WORD $0x4e2dd638 // fadd v24, v17, v13
+	WORD $0x6e38fe69 // fdiv v9, v19, v24
+	WORD $0x6e29debe // fmul v30, v21, v9
+	FMOVQ 208(R15), F23
+	FMOVQ 240(R15), F28
+	WORD $0x4e3cce57 // fmla v23, v18, v28
+	FMOVQ 176(R15), F20
+	WORD $0x4ea9d690 // fsub v16, v20, v9
+	WORD $0x6e30dfcf // fmul v15, v30, v16
+	WORD $0x4e37cde9 // fmla v9, v15, v23
+	FMOVQ 48(R0), F29
+	FMOVQ 48(R2), F8
+	WORD $0x6e28dfc6 // fmul v6, v30, v8
+	FMOVQ F6, 48(R0)
+	WORD $0x6e28dfba // fmul v26, v29, v8
+	WORD $0x6e29df4c // fmul v12, v26, v9
+	FMOVQ F12, 48(R1)
+	WORD $0x6e3edfae // fmul v14, v29, v30
+	FMOVQ F14, 48(R2)
+	ADD $64, R0
+	ADD $64, R1
+	ADD $64, R2
+	SUBS $1, R3
+	BNE loop
+	RET
+
+// func sumSquaresNEON(acc *[16]float32, x *float32, blocks int)
+TEXT ·sumSquaresNEON(SB), NOSPLIT, $0-24
+	MOVD x+8(FP), R0
+	MOVD acc+0(FP), R1
+	FMOVQ 0(R1), F0
+	FMOVQ 16(R1), F1
+	FMOVQ 32(R1), F2
+	FMOVQ 48(R1), F3
+	MOVD blocks+16(FP), R2
+
+loop:
+	FMOVQ 0(R0), F4
+	WORD $0x4e24cc80 // fmla v0, v4, v4
+	FMOVQ 16(R0), F5
+	WORD $0x4e25cca1 // fmla v1, v5, v5
+	FMOVQ 32(R0), F6
+	WORD $0x4e26ccc2 // fmla v2, v6, v6
+	FMOVQ 48(R0), F7
+	WORD $0x4e27cce3 // fmla v3, v7, v7
+	ADD $64, R0
+	SUBS $1, R2
+	BNE loop
+	FMOVQ F0, 0(R1)
+	FMOVQ F1, 16(R1)
+	FMOVQ F2, 32(R1)
+	FMOVQ F3, 48(R1)
+	RET
+
+// func dotNEON(acc *[16]float32, x, y *float32, blocks int)
+TEXT ·dotNEON(SB), NOSPLIT, $0-32
+	MOVD x+8(FP), R0
+	MOVD y+16(FP), R1
+	MOVD acc+0(FP), R2
+	FMOVQ 0(R2), F0
+	FMOVQ 16(R2), F1
+	FMOVQ 32(R2), F2
+	FMOVQ 48(R2), F3
+	MOVD blocks+24(FP), R3
+
+loop:
+	FMOVQ 0(R0), F4
+	FMOVQ 0(R1), F5
+	WORD $0x4e25cc80 // fmla v0, v4, v5
+	FMOVQ 16(R0), F6
+	FMOVQ 16(R1), F7
+	WORD $0x4e27ccc1 // fmla v1, v6, v7
+	FMOVQ 32(R0), F8
+	FMOVQ 32(R1), F9
+	WORD $0x4e29cd02 // fmla v2, v8, v9
+	FMOVQ 48(R0), F10
+	FMOVQ 48(R1), F11
+	WORD $0x4e2bcd43 // fmla v3, v10, v11
+	ADD $64, R0
+	ADD $64, R1
+	SUBS $1, R3
+	BNE loop
+	FMOVQ F0, 0(R2)
+	FMOVQ F1, 16(R2)
+	FMOVQ F2, 32(R2)
+	FMOVQ F3, 48(R2)
+	RET
+
+// func dotMulNEON(acc *[16]float32, x, y, weight *float32, blocks int)
+TEXT ·dotMulNEON(SB), NOSPLIT, $0-40
+	MOVD x+8(FP), R0
+	MOVD y+16(FP), R1
+	MOVD weight+24(FP), R2
+	MOVD acc+0(FP), R3
+	FMOVQ 0(R3), F0
+	FMOVQ 16(R3), F1
+	FMOVQ 32(R3), F2
+	FMOVQ 48(R3), F3
+	MOVD blocks+32(FP), R4
+
+loop:
+	FMOVQ 0(R0), F4
+	FMOVQ 0(R2), F5
+	WORD $0x6e25dc86 // fmul v6, v4, v5
+	FMOVQ 0(R1), F7
+	WORD $0x4e27ccc0 // fmla v0, v6, v7
+	FMOVQ 16(R0), F8
+	FMOVQ 16(R2), F9
+	WORD $0x6e29dd0a // fmul v10, v8, v9
+	FMOVQ 16(R1), F11
+	WORD $0x4e2bcd41 // fmla v1, v10, v11
+	FMOVQ 32(R0), F12
+	FMOVQ 32(R2), F13
+	WORD $0x6e2ddd8e // fmul v14, v12, v13
+	FMOVQ 32(R1), F15
+	WORD $0x4e2fcdc2 // fmla v2, v14, v15
+	FMOVQ 48(R0), F16
+	FMOVQ 48(R2), F17
+	WORD $0x6e31de12 // fmul v18, v16, v17
+	FMOVQ 48(R1), F19
+	WORD $0x4e33ce43 // fmla v3, v18, v19
+	ADD $64, R0
+	ADD $64, R1
+	ADD $64, R2
+	SUBS $1, R4
+	BNE loop
+	FMOVQ F0, 0(R3)
+	FMOVQ F1, 16(R3)
+	FMOVQ F2, 32(R3)
+	FMOVQ F3, 48(R3)
+	RET
+
+// func maxNEON(acc *[16]float32, x *float32, blocks int)
+TEXT ·maxNEON(SB), NOSPLIT, $0-24
+	MOVD x+8(FP), R0
+	MOVD acc+0(FP), R1
+	FMOVQ 0(R1), F0
+	FMOVQ 16(R1), F1
+	FMOVQ 32(R1), F2
+	FMOVQ 48(R1), F3
+	MOVD blocks+16(FP), R2
+
+loop:
+	FMOVQ 0(R0), F4
+	WORD $0x6ea0e485 // fcmgt v5, v4, v0
+	WORD $0x6ea51c80 // bit v0, v4, v5
+	FMOVQ 16(R0), F6
+	WORD $0x6ea1e4c7 // fcmgt v7, v6, v1
+	WORD $0x6ea71cc1 // bit v1, v6, v7
+	FMOVQ 32(R0), F8
+	WORD $0x6ea2e509 // fcmgt v9, v8, v2
+	WORD $0x6ea91d02 // bit v2, v8, v9
+	FMOVQ 48(R0), F10
+	WORD $0x6ea3e54b // fcmgt v11, v10, v3
+	WORD $0x6eab1d43 // bit v3, v10, v11
+	ADD $64, R0
+	SUBS $1, R2
+	BNE loop
+	FMOVQ F0, 0(R1)
+	FMOVQ F1, 16(R1)
+	FMOVQ F2, 32(R1)
+	FMOVQ F3, 48(R1)
+	RET
+
+// func sumExpNEON(acc *[16]float32, x *float32, shift float32, blocks int)
+TEXT ·sumExpNEON(SB), NOSPLIT, $0-32
+	MOVD x+8(FP), R0
+	FMOVS shift+16(FP), F0
+	VDUP V0.S[0], V0.S4
+	MOVD $constants<>(SB), R15
+	MOVD acc+0(FP), R1
+	FMOVQ 0(R1), F1
+	FMOVQ 16(R1), F2
+	FMOVQ 32(R1), F3
+	FMOVQ 48(R1), F4
+	MOVD blocks+24(FP), R2
+
+loop:
+	FMOVQ 0(R0), F5
+	WORD $0x4ea0d4a6 // fsub v6, v5, v0
+	FMOVQ 0(R15), F7
+	WORD $0x4ea7f4c8 // fmin v8, v6, v7
+	FMOVQ 16(R15), F9
+	WORD $0x4e29f508 // fmax v8, v8, v9
+	FMOVQ 48(R15), F10
+	WORD $0x4eaa1d4b // orr v11, v10, v10
+	FMOVQ 32(R15), F12
+	WORD $0x4e2ccd0b // fmla v11, v8, v12
+	WORD $0x4eaad56d // fsub v13, v11, v10
+	FMOVQ 64(R15), F14
+	WORD $0x4eaecda8 // fmls v8, v13, v14
+	FMOVQ 80(R15), F15
+	WORD $0x4eafcda8 // fmls v8, v13, v15
+	FMOVQ 160(R15), F16
+	FMOVQ 144(R15), F17
+	WORD $0x4e28ce11 // fmla v17, v16, v8
+	FMOVQ 128(R15), F18
+	WORD $0x4e28ce32 // fmla v18, v17, v8
+	FMOVQ 112(R15), F19
+	WORD $0x4e28ce53 // fmla v19, v18, v8
+	FMOVQ 96(R15), F20
+	WORD $0x4e28ce74 // fmla v20, v19, v8
+	FMOVQ 176(R15), F21
+	WORD $0x4e28ce95 // fmla v21, v20, v8
+	FMOVQ 176(R15), F22
+	WORD $0x4e28ceb6 // fmla v22, v21, v8
+	WORD $0x6eaa856b // sub v11, v11, v10
+	WORD $0x4f3f0577 // sshr #1 v23, v11
+	FMOVQ 192(R15), F24
+	WORD $0x6eb7856b // sub v11, v11, v23
+	WORD $0x4eb886f7 // add v23, v23, v24
+	WORD $0x4f3756f7 // shl #23 v23, v23
+	WORD $0x6e37ded6 // fmul v22, v22, v23
+	WORD $0x4eb8856b // add v11, v11, v24
+	WORD $0x4f37556b // shl #23 v11, v11
+	WORD $0x6e2bded6 // fmul v22, v22, v11
+	WORD $0x4e36d421 // fadd v1, v1, v22
+	FMOVQ 16(R0), F25
+	WORD $0x4ea0d73a // fsub v26, v25, v0
+	FMOVQ 0(R15), F27
+	WORD $0x4ebbf75c // fmin v28, v26, v27
+	FMOVQ 16(R15), F29
+	WORD $0x4e3df79c // fmax v28, v28, v29
+	FMOVQ 48(R15), F30
+	WORD $0x4ebe1fdf // orr v31, v30, v30
+	FMOVQ 32(R15), F5
+	WORD $0x4e25cf9f // fmla v31, v28, v5
+	WORD $0x4ebed7e6 // fsub v6, v31, v30
+	FMOVQ 64(R15), F7
+	WORD $0x4ea7ccdc // fmls v28, v6, v7
+	FMOVQ 80(R15), F9
+	WORD $0x4ea9ccdc // fmls v28, v6, v9
+	FMOVQ 160(R15), F12
+	FMOVQ 144(R15), F14
+	WORD $0x4e3ccd8e // fmla v14, v12, v28
+	FMOVQ 128(R15), F13
+	WORD $0x4e3ccdcd // fmla v13, v14, v28
+	FMOVQ 112(R15), F15
+	WORD $0x4e3ccdaf // fmla v15, v13, v28
+	FMOVQ 96(R15), F16
+	WORD $0x4e3ccdf0 // fmla v16, v15, v28
+	FMOVQ 176(R15), F17
+	WORD $0x4e3cce11 // fmla v17, v16, v28
+	FMOVQ 176(R15), F18
+	WORD $0x4e3cce32 // fmla v18, v17, v28
+	WORD $0x6ebe87ff // sub v31, v31, v30
+	WORD $0x4f3f07f3 // sshr #1 v19, v31
+	FMOVQ 192(R15), F20
+	WORD $0x6eb387ff // sub v31, v31, v19
+	WORD $0x4eb48673 // add v19, v19, v20
+	WORD $0x4f375673 // shl #23 v19, v19
+	WORD $0x6e33de52 // fmul v18, v18, v19
+	WORD $0x4eb487ff // add v31, v31, v20
+	WORD $0x4f3757ff // shl #23 v31, v31
+	WORD $0x6e3fde52 // fmul v18, v18, v31
+	WORD $0x4e32d442 // fadd v2, v2, v18
+	FMOVQ 32(R0), F21
+	WORD $0x4ea0d6a8 // fsub v8, v21, v0
+	FMOVQ 0(R15), F10
+	WORD $0x4eaaf517 // fmin v23, v8, v10
+	FMOVQ 16(R15), F24
+	WORD $0x4e38f6f7 // fmax v23, v23, v24
+	FMOVQ 48(R15), F11
+	WORD $0x4eab1d76 // orr v22, v11, v11
+	FMOVQ 32(R15), F25
+	WORD $0x4e39cef6 // fmla v22, v23, v25
+	WORD $0x4eabd6da // fsub v26, v22, v11
+	FMOVQ 64(R15), F27
+	WORD $0x4ebbcf57 // fmls v23, v26, v27
+	FMOVQ 80(R15), F29
+	WORD $0x4ebdcf57 // fmls v23, v26, v29
+	FMOVQ 160(R15), F5
+	FMOVQ 144(R15), F7
+	WORD $0x4e37cca7 // fmla v7, v5, v23
+	FMOVQ 128(R15), F6
+	WORD $0x4e37cce6 // fmla v6, v7, v23
+	FMOVQ 112(R15), F9
+	WORD $0x4e37ccc9 // fmla v9, v6, v23
+	FMOVQ 96(R15), F12
+	WORD $0x4e37cd2c // fmla v12, v9, v23
+	FMOVQ 176(R15), F14
+	WORD $0x4e37cd8e // fmla v14, v12, v23
+	FMOVQ 176(R15), F13
+	WORD $0x4e37cdcd // fmla v13, v14, v23
+	WORD $0x6eab86d6 // sub v22, v22, v11
+	WORD $0x4f3f06cf // sshr #1 v15, v22
+	FMOVQ 192(R15), F16
+	WORD $0x6eaf86d6 // sub v22, v22, v15
+	WORD $0x4eb085ef // add v15, v15, v16
+	WORD $0x4f3755ef // shl #23 v15, v15
+	WORD $0x6e2fddad // fmul v13, v13, v15
+	WORD $0x4eb086d6 // add v22, v22, v16
+	WORD $0x4f3756d6 // shl #23 v22, v22
+	WORD $0x6e36ddad // fmul v13, v13, v22
+	WORD $0x4e2dd463 // fadd v3, v3, v13
+	FMOVQ 48(R0), F17
+	WORD $0x4ea0d63c // fsub v28, v17, v0
+	FMOVQ 0(R15), F30
+	WORD $0x4ebef793 // fmin v19, v28, v30
+	FMOVQ 16(R15), F20
+	WORD $0x4e34f673 // fmax v19, v19, v20
+	FMOVQ 48(R15), F31
+	WORD $0x4ebf1ff2 // orr v18, v31, v31
+	FMOVQ 32(R15), F21
+	WORD $0x4e35ce72 // fmla v18, v19, v21
+	WORD $0x4ebfd648 // fsub v8, v18, v31
+	FMOVQ 64(R15), F10
+	WORD $0x4eaacd13 // fmls v19, v8, v10
+	FMOVQ 80(R15), F24
+	WORD $0x4eb8cd13 // fmls v19, v8, v24
+	FMOVQ 160(R15), F25
+	FMOVQ 144(R15), F27
+	WORD $0x4e33cf3b // fmla v27, v25, v19
+	FMOVQ 128(R15), F26
+	WORD $0x4e33cf7a // fmla v26, v27, v19
+	FMOVQ 112(R15), F29
+	WORD $0x4e33cf5d // fmla v29, v26, v19
+	FMOVQ 96(R15), F5
+	WORD $0x4e33cfa5 // fmla v5, v29, v19
+	FMOVQ 176(R15), F7
+	WORD $0x4e33cca7 // fmla v7, v5, v19
+	FMOVQ 176(R15), F6
+	WORD $0x4e33cce6 // fmla v6, v7, v19
+	WORD $0x6ebf8652 // sub v18, v18, v31
+	WORD $0x4f3f0649 // sshr #1 v9, v18
+	FMOVQ 192(R15), F12
+	WORD $0x6ea98652 // sub v18, v18, v9
+	WORD $0x4eac8529 // add v9, v9, v12
+	WORD $0x4f375529 // shl #23 v9, v9
+	WORD $0x6e29dcc6 // fmul v6, v6, v9
+	WORD $0x4eac8652 // add v18, v18, v12
+	WORD $0x4f375652 // shl #23 v18, v18
+	WORD $0x6e32dcc6 // fmul v6, v6, v18
+	WORD $0x4e26d484 // fadd v4, v4, v6
+	ADD $64, R0
+	SUBS $1, R2
+	BNE loop
+	FMOVQ F1, 0(R1)
+	FMOVQ F2, 16(R1)
+	FMOVQ F3, 32(R1)
+	FMOVQ F4, 48(R1)
+	RET
+
+// func expSumNEON(acc *[16]float32, x *float32, shift float32, blocks int)
+TEXT ·expSumNEON(SB), NOSPLIT, $0-32
+	MOVD x+8(FP), R0
+	FMOVS shift+16(FP), F0
+	VDUP V0.S[0], V0.S4
+	MOVD $constants<>(SB), R15
+	MOVD acc+0(FP), R1
+	FMOVQ 0(R1), F1
+	FMOVQ 16(R1), F2
+	FMOVQ 32(R1), F3
+	FMOVQ 48(R1), F4
+	MOVD blocks+24(FP), R2
+
+loop:
+	FMOVQ 0(R0), F5
+	WORD $0x4ea0d4a6 // fsub v6, v5, v0
+	FMOVQ 0(R15), F7
+	WORD $0x4ea7f4c8 // fmin v8, v6, v7
+	FMOVQ 16(R15), F9
+	WORD $0x4e29f508 // fmax v8, v8, v9
+	FMOVQ 48(R15), F10
+	WORD $0x4eaa1d4b // orr v11, v10, v10
+	FMOVQ 32(R15), F12
+	WORD $0x4e2ccd0b // fmla v11, v8, v12
+	WORD $0x4eaad56d // fsub v13, v11, v10
+	FMOVQ 64(R15), F14
+	WORD $0x4eaecda8 // fmls v8, v13, v14
+	FMOVQ 80(R15), F15
+	WORD $0x4eafcda8 // fmls v8, v13, v15
+	FMOVQ 160(R15), F16
+	FMOVQ 144(R15), F17
+	WORD $0x4e28ce11 // fmla v17, v16, v8
+	FMOVQ 128(R15), F18
+	WORD $0x4e28ce32 // fmla v18, v17, v8
+	FMOVQ 112(R15), F19
+	WORD $0x4e28ce53 // fmla v19, v18, v8
+	FMOVQ 96(R15), F20
+	WORD $0x4e28ce74 // fmla v20, v19, v8
+	FMOVQ 176(R15), F21
+	WORD $0x4e28ce95 // fmla v21, v20, v8
+	FMOVQ 176(R15), F22
+	WORD $0x4e28ceb6 // fmla v22, v21, v8
+	WORD $0x6eaa856b // sub v11, v11, v10
+	WORD $0x4f3f0577 // sshr #1 v23, v11
+	FMOVQ 192(R15), F24
+	WORD $0x6eb7856b // sub v11, v11, v23
+	WORD $0x4eb886f7 // add v23, v23, v24
+	WORD $0x4f3756f7 // shl #23 v23, v23
+	WORD $0x6e37ded6 // fmul v22, v22, v23
+	WORD $0x4eb8856b // add v11, v11, v24
+	WORD $0x4f37556b // shl #23 v11, v11
+	WORD $0x6e2bded6 // fmul v22, v22, v11
+	FMOVQ F22, 0(R0)
+	WORD $0x4e36d421 // fadd v1, v1, v22
+	FMOVQ 16(R0), F25
+	WORD $0x4ea0d73a // fsub v26, v25, v0
+	FMOVQ 0(R15), F27
+	WORD $0x4ebbf75c // fmin v28, v26, v27
+	FMOVQ 16(R15), F29
+	WORD $0x4e3df79c // fmax v28, v28, v29
+	FMOVQ 48(R15), F30
+	WORD $0x4ebe1fdf // orr v31, v30, v30
+	FMOVQ 32(R15), F5
+	WORD $0x4e25cf9f // fmla v31, v28, v5
+	WORD $0x4ebed7e6 // fsub v6, v31, v30
+	FMOVQ 64(R15), F7
+	WORD $0x4ea7ccdc // fmls v28, v6, v7
+	FMOVQ 80(R15), F9
+	WORD $0x4ea9ccdc // fmls v28, v6, v9
+	FMOVQ 160(R15), F12
+	FMOVQ 144(R15), F14
+	WORD $0x4e3ccd8e // fmla v14, v12, v28
+	FMOVQ 128(R15), F13
+	WORD $0x4e3ccdcd // fmla v13, v14, v28
+	FMOVQ 112(R15), F15
+	WORD $0x4e3ccdaf // fmla v15, v13, v28
+	FMOVQ 96(R15), F16
+	WORD $0x4e3ccdf0 // fmla v16, v15, v28
+	FMOVQ 176(R15), F17
+	WORD $0x4e3cce11 // fmla v17, v16, v28
+	FMOVQ 176(R15), F18
+	WORD $0x4e3cce32 // fmla v18, v17, v28
+	WORD $0x6ebe87ff // sub v31, v31, v30
+	WORD $0x4f3f07f3 // sshr #1 v19, v31
+	FMOVQ 192(R15), F20
+	WORD $0x6eb387ff // sub v31, v31, v19
+	WORD $0x4eb48673 // add v19, v19, v20
+	WORD $0x4f375673 // shl #23 v19, v19
+	WORD $0x6e33de52 // fmul v18, v18, v19
+	WORD $0x4eb487ff // add v31, v31, v20
+	WORD $0x4f3757ff // shl #23 v31, v31
+	WORD $0x6e3fde52 // fmul v18, v18, v31
+	FMOVQ F18, 16(R0)
+	WORD $0x4e32d442 // fadd v2, v2, v18
+	FMOVQ 32(R0), F21
+	WORD $0x4ea0d6a8 // fsub v8, v21, v0
+	FMOVQ 0(R15), F10
+	WORD $0x4eaaf517 // fmin v23, v8, v10
+	FMOVQ 16(R15), F24
+	WORD $0x4e38f6f7 // fmax v23, v23, v24
+	FMOVQ 48(R15), F11
+	WORD $0x4eab1d76 // orr v22, v11, v11
+	FMOVQ 32(R15), F25
+	WORD $0x4e39cef6 // fmla v22, v23, v25
+	WORD $0x4eabd6da // fsub v26, v22, v11
+	FMOVQ 64(R15), F27
+	WORD $0x4ebbcf57 // fmls v23, v26, v27
+	FMOVQ 80(R15), F29
+	WORD $0x4ebdcf57 // fmls v23, v26, v29
+	FMOVQ 160(R15), F5
+	FMOVQ 144(R15), F7
+	WORD $0x4e37cca7 // fmla v7, v5, v23
+	FMOVQ 128(R15), F6
+	WORD $0x4e37cce6 // fmla v6, v7, v23
+	FMOVQ 112(R15), F9
+	WORD $0x4e37ccc9 // fmla v9, v6, v23
+	FMOVQ 96(R15), F12
+	WORD $0x4e37cd2c // fmla v12, v9, v23
+	FMOVQ 176(R15), F14
+	WORD $0x4e37cd8e // fmla v14, v12, v23
+	FMOVQ 176(R15), F13
+	WORD $0x4e37cdcd // fmla v13, v14, v23
+	WORD $0x6eab86d6 // sub v22, v22, v11
+	WORD $0x4f3f06cf // sshr #1 v15, v22
+	FMOVQ 192(R15), F16
+	WORD $0x6eaf86d6 // sub v22, v22, v15
+	WORD $0x4eb085ef // add v15, v15, v16
+	WORD $0x4f3755ef // shl #23 v15, v15
+	WORD $0x6e2fddad // fmul v13, v13, v15
+	WORD $0x4eb086d6 // add v22, v22, v16
+	WORD $0x4f3756d6 // shl #23 v22, v22
+	WORD $0x6e36ddad // fmul v13, v13, v22
+	FMOVQ F13, 32(R0)
+	WORD $0x4e2dd463 // fadd v3, v3, v13
+	FMOVQ 48(R0), F17
+	WORD $0x4ea0d63c // fsub v28, v17, v0
+	FMOVQ 0(R15), F30
+	WORD $0x4ebef793 // fmin v19, v28, v30
+	FMOVQ 16(R15), F20
+	WORD $0x4e34f673 // fmax v19, v19, v20
+	FMOVQ 48(R15), F31
+	WORD $0x4ebf1ff2 // orr v18, v31, v31
+	FMOVQ 32(R15), F21
+	WORD $0x4e35ce72 // fmla v18, v19, v21
+	WORD $0x4ebfd648 // fsub v8, v18, v31
+	FMOVQ 64(R15), F10
+	WORD $0x4eaacd13 // fmls v19, v8, v10
+	FMOVQ 80(R15), F24
+	WORD $0x4eb8cd13 // fmls v19, v8, v24
+	FMOVQ 160(R15), F25
+	FMOVQ 144(R15), F27
+	WORD $0x4e33cf3b // fmla v27, v25, v19
+	FMOVQ 128(R15), F26
+	WORD $0x4e33cf7a // fmla v26, v27, v19
+	FMOVQ 112(R15), F29
+	WORD $0x4e33cf5d // fmla v29, v26, v19
+	FMOVQ 96(R15), F5
+	WORD $0x4e33cfa5 // fmla v5, v29, v19
+	FMOVQ 176(R15), F7
+	WORD $0x4e33cca7 // fmla v7, v5, v19
+	FMOVQ 176(R15), F6
+	WORD $0x4e33cce6 // fmla v6, v7, v19
+	WORD $0x6ebf8652 // sub v18, v18, v31
+	WORD $0x4f3f0649 // sshr #1 v9, v18
+	FMOVQ 192(R15), F12
+	WORD $0x6ea98652 // sub v18, v18, v9
+	WORD $0x4eac8529 // add v9, v9, v12
+	WORD $0x4f375529 // shl #23 v9, v9
+	WORD $0x6e29dcc6 // fmul v6, v6, v9
+	WORD $0x4eac8652 // add v18, v18, v12
+	WORD $0x4f375652 // shl #23 v18, v18
+	WORD $0x6e32dcc6 // fmul v6, v6, v18
+	FMOVQ F6, 48(R0)
+	WORD $0x4e26d484 // fadd v4, v4, v6
+	ADD $64, R0
+	SUBS $1, R2
+	BNE loop
+	FMOVQ F1, 0(R1)
+	FMOVQ F2, 16(R1)
+	FMOVQ F3, 32(R1)
+	FMOVQ F4, 48(R1)
+	RET
+
+// func klSumNEON(acc *[16]float32, student, teacher *float32, lse float32, blocks int)
+TEXT ·klSumNEON(SB), NOSPLIT, $0-40
+	MOVD student+8(FP), R0
+	MOVD teacher+16(FP), R1
+	FMOVS lse+24(FP), F0
+	VDUP V0.S[0], V0.S4
+	MOVD $constants<>(SB), R15
+	MOVD acc+0(FP), R2
+	FMOVQ 0(R2), F1
+	FMOVQ 16(R2), F2
+	FMOVQ 32(R2), F3
+	FMOVQ 48(R2), F4
+	MOVD blocks+32(FP), R3
+
+loop:
+	FMOVQ 0(R1), F5
+	WORD $0x4ea0d4a6 // fsub v6, v5, v0
+	FMOVQ 0(R15), F7
+	WORD $0x4ea7f4c8 // fmin v8, v6, v7
+	FMOVQ 16(R15), F9
+	WORD $0x4e29f508 // fmax v8, v8, v9
+	FMOVQ 48(R15), F10
+	WORD $0x4eaa1d4b // orr v11, v10, v10
+	FMOVQ 32(R15), F12
+	WORD $0x4e2ccd0b // fmla v11, v8, v12
+	WORD $0x4eaad56d // fsub v13, v11, v10
+	FMOVQ 64(R15), F14
+	WORD $0x4eaecda8 // fmls v8, v13, v14
+	FMOVQ 80(R15), F15
+	WORD $0x4eafcda8 // fmls v8, v13, v15
+	FMOVQ 160(R15), F16
+	FMOVQ 144(R15), F17
+	WORD $0x4e28ce11 // fmla v17, v16, v8
+	FMOVQ 128(R15), F18
+	WORD $0x4e28ce32 // fmla v18, v17, v8
+	FMOVQ 112(R15), F19
+	WORD $0x4e28ce53 // fmla v19, v18, v8
+	FMOVQ 96(R15), F20
+	WORD $0x4e28ce74 // fmla v20, v19, v8
+	FMOVQ 176(R15), F21
+	WORD $0x4e28ce95 // fmla v21, v20, v8
+	FMOVQ 176(R15), F22
+	WORD $0x4e28ceb6 // fmla v22, v21, v8
+	WORD $0x6eaa856b // sub v11, v11, v10
+	WORD $0x4f3f0577 // sshr #1 v23, v11
+	FMOVQ 192(R15), F24
+	WORD $0x6eb7856b // sub v11, v11, v23
+	WORD $0x4eb886f7 // add v23, v23, v24
+	WORD $0x4f3756f7 // shl #23 v23, v23
+	WORD $0x6e37ded6 // fmul v22, v22, v23
+	WORD $0x4eb8856b // add v11, v11, v24
+	WORD $0x4f37556b // shl #23 v11, v11
+	WORD $0x6e2bded6 // fmul v22, v22, v11
+	FMOVQ 0(R1), F25
+	FMOVQ 0(R0), F26
+	WORD $0x4ebad73b // fsub v27, v25, v26
+	WORD $0x4e3bcec1 // fmla v1, v22, v27
+	FMOVQ 16(R1), F28
+	WORD $0x4ea0d79d // fsub v29, v28, v0
+	FMOVQ 0(R15), F30
+	WORD $0x4ebef7bf // fmin v31, v29, v30
+	FMOVQ 16(R15), F5
+	WORD $0x4e25f7ff // fmax v31, v31, v5
+	FMOVQ 48(R15), F6
+	WORD $0x4ea61cc7 // orr v7, v6, v6
+	FMOVQ 32(R15), F9
+	WORD $0x4e29cfe7 // fmla v7, v31, v9
+	WORD $0x4ea6d4ec // fsub v12, v7, v6
+	FMOVQ 64(R15), F14
+	WORD $0x4eaecd9f // fmls v31, v12, v14
+	FMOVQ 80(R15), F13
+	WORD $0x4eadcd9f // fmls v31, v12, v13
+	FMOVQ 160(R15), F15
+	FMOVQ 144(R15), F16
+	WORD $0x4e3fcdf0 // fmla v16, v15, v31
+	FMOVQ 128(R15), F17
+	WORD $0x4e3fce11 // fmla v17, v16, v31
+	FMOVQ 112(R15), F18
+	WORD $0x4e3fce32 // fmla v18, v17, v31
+	FMOVQ 96(R15), F19
+	WORD $0x4e3fce53 // fmla v19, v18, v31
+	FMOVQ 176(R15), F20
+	WORD $0x4e3fce74 // fmla v20, v19, v31
+	FMOVQ 176(R15), F21
+	WORD $0x4e3fce95 // fmla v21, v20, v31
+	WORD $0x6ea684e7 // sub v7, v7, v6
+	WORD $0x4f3f04e8 // sshr #1 v8, v7
+	FMOVQ 192(R15), F10
+	WORD $0x6ea884e7 // sub v7, v7, v8
+	WORD $0x4eaa8508 // add v8, v8, v10
+	WORD $0x4f375508 // shl #23 v8, v8
+	WORD $0x6e28deb5 // fmul v21, v21, v8
+	WORD $0x4eaa84e7 // add v7, v7, v10
+	WORD $0x4f3754e7 // shl #23 v7, v7
+	WORD $0x6e27deb5 // fmul v21, v21, v7
+	FMOVQ 16(R1), F23
+	FMOVQ 16(R0), F24
+	WORD $0x4eb8d6eb // fsub v11, v23, v24
+	WORD $0x4e2bcea2 // fmla v2, v21, v11
+	FMOVQ 32(R1), F25
+	WORD $0x4ea0d73a // fsub v26, v25, v0
+	FMOVQ 0(R15), F22
+	WORD $0x4eb6f75b // fmin v27, v26, v22
+	FMOVQ 16(R15), F28
+	WORD $0x4e3cf77b // fmax v27, v27, v28
+	FMOVQ 48(R15), F29
+	WORD $0x4ebd1fbe // orr v30, v29, v29
+	FMOVQ 32(R15), F5
+	WORD $0x4e25cf7e // fmla v30, v27, v5
+	WORD $0x4ebdd7c9 // fsub v9, v30, v29
+	FMOVQ 64(R15), F14
+	WORD $0x4eaecd3b // fmls v27, v9, v14
+	FMOVQ 80(R15), F12
+	WORD $0x4eaccd3b // fmls v27, v9, v12
+	FMOVQ 160(R15), F13
+	FMOVQ 144(R15), F15
+	WORD $0x4e3bcdaf // fmla v15, v13, v27
+	FMOVQ 128(R15), F16
+	WORD $0x4e3bcdf0 // fmla v16, v15, v27
+	FMOVQ 112(R15), F17
+	WORD $0x4e3bce11 // fmla v17, v16, v27
+	FMOVQ 96(R15), F18
+	WORD $0x4e3bce32 // fmla v18, v17, v27
+	FMOVQ 176(R15), F19
+	WORD $0x4e3bce53 // fmla v19, v18, v27
+	FMOVQ 176(R15), F20
+	WORD $0x4e3bce74 // fmla v20, v19, v27
+	WORD $0x6ebd87de // sub v30, v30, v29
+	WORD $0x4f3f07df // sshr #1 v31, v30
+	FMOVQ 192(R15), F6
+	WORD $0x6ebf87de // sub v30, v30, v31
+	WORD $0x4ea687ff // add v31, v31, v6
+	WORD $0x4f3757ff // shl #23 v31, v31
+	WORD $0x6e3fde94 // fmul v20, v20, v31
+	WORD $0x4ea687de // add v30, v30, v6
+	WORD $0x4f3757de // shl #23 v30, v30
+	WORD $0x6e3ede94 // fmul v20, v20, v30
+	FMOVQ 32(R1), F8
+	FMOVQ 32(R0), F10
+	WORD $0x4eaad507 // fsub v7, v8, v10
+	WORD $0x4e27ce83 // fmla v3, v20, v7
+	FMOVQ 48(R1), F23
+	WORD $0x4ea0d6f8 // fsub v24, v23, v0
+	FMOVQ 0(R15), F21
+	WORD $0x4eb5f70b // fmin v11, v24, v21
+	FMOVQ 16(R15), F25
+	WORD $0x4e39f56b // fmax v11, v11, v25
+	FMOVQ 48(R15), F26
+	WORD $0x4eba1f56 // orr v22, v26, v26
+	FMOVQ 32(R15), F28
+	WORD $0x4e3ccd76 // fmla v22, v11, v28
+	WORD $0x4ebad6c5 // fsub v5, v22, v26
+	FMOVQ 64(R15), F14
+	WORD $0x4eaeccab // fmls v11, v5, v14
+	FMOVQ 80(R15), F9
+	WORD $0x4ea9ccab // fmls v11, v5, v9
+	FMOVQ 160(R15), F12
+	FMOVQ 144(R15), F13
+	WORD $0x4e2bcd8d // fmla v13, v12, v11
+	FMOVQ 128(R15), F15
+	WORD $0x4e2bcdaf // fmla v15, v13, v11
+	FMOVQ 112(R15), F16
+	WORD $0x4e2bcdf0 // fmla v16, v15, v11
+	FMOVQ 96(R15), F17
+	WORD $0x4e2bce11 // fmla v17, v16, v11
+	FMOVQ 176(R15), F18
+	WORD $0x4e2bce32 // fmla v18, v17, v11
+	FMOVQ 176(R15), F19
+	WORD $0x4e2bce53 // fmla v19, v18, v11
+	WORD $0x6eba86d6 // sub v22, v22, v26
+	WORD $0x4f3f06db // sshr #1 v27, v22
+	FMOVQ 192(R15), F29
+	WORD $0x6ebb86d6 // sub v22, v22, v27
+	WORD $0x4ebd877b // add v27, v27, v29
+	WORD $0x4f37577b // shl #23 v27, v27
+	WORD $0x6e3bde73 // fmul v19, v19, v27
+	WORD $0x4ebd86d6 // add v22, v22, v29
+	WORD $0x4f3756d6 // shl #23 v22, v22
+	WORD $0x6e36de73 // fmul v19, v19, v22
+	FMOVQ 48(R1), F31
+	FMOVQ 48(R0), F6
+	WORD $0x4ea6d7fe // fsub v30, v31, v6
+	WORD $0x4e3ece64 // fmla v4, v19, v30
+	ADD $64, R0
+	ADD $64, R1
+	SUBS $1, R3
+	BNE loop
+	FMOVQ F1, 0(R2)
+	FMOVQ F2, 16(R2)
+	FMOVQ F3, 32(R2)
+	FMOVQ F4, 48(R2)
+	RET
+
+// func fitTrialsNEON(sums *[3][8]float64, x, importance *float64, n int, inverse, offset *[8]float64, low, top float64, table *[512]float64)
+TEXT ·fitTrialsNEON(SB), NOSPLIT, $0-72
+	MOVD inverse+32(FP), R0
+	VLD1 (R0), [V12.D2, V13.D2, V14.D2, V15.D2]
+	MOVD offset+40(FP), R0
+	VLD1 (R0), [V16.D2, V17.D2, V18.D2, V19.D2]
+	FMOVD low+48(FP), F24
+	FMOVD top+56(FP), F25
+	FMOVD $(256.0), F26
+	VDUP V24.D[0], V24.D2
+	VDUP V25.D[0], V25.D2
+	VDUP V26.D[0], V26.D2
+	MOVD sums+0(FP), R0
+	MOVD x+8(FP), R1
+	MOVD importance+16(FP), R2
+	MOVD n+24(FP), R3
+	MOVD table+64(FP), R4
+	VEOR V0.B16, V0.B16, V0.B16
+	VEOR V1.B16, V1.B16, V1.B16
+	VEOR V2.B16, V2.B16, V2.B16
+	VEOR V3.B16, V3.B16, V3.B16
+	VEOR V4.B16, V4.B16, V4.B16
+	VEOR V5.B16, V5.B16, V5.B16
+	VEOR V6.B16, V6.B16, V6.B16
+	VEOR V7.B16, V7.B16, V7.B16
+	VEOR V8.B16, V8.B16, V8.B16
+	VEOR V9.B16, V9.B16, V9.B16
+	VEOR V10.B16, V10.B16, V10.B16
+	VEOR V11.B16, V11.B16, V11.B16
+	CBZ R4, integers
+
+table:
+	VLD1R.P 8(R1), [V27.D2]
+	VLD1R.P 8(R2), [V28.D2]
+	WORD $0x4ef0d77d // fsub.2d v29, v27, v16
+	WORD $0x6e6cdfbe // fmul.2d v30, v29, v12
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e7ed7de // fadd.2d v30, v30, v30
+	WORD $0x4e7ad7de // fadd.2d v30, v30, v26
+	WORD $0x4ee1bbde // fcvtzs.2d v30, v30
+	VMOV V30.D[0], R5
+	VMOV V30.D[1], R6
+	AND $511, R5
+	ADD R5<<3, R4, R5
+	VLD1 (R5), V30.D[0]
+	AND $511, R6
+	ADD R6<<3, R4, R6
+	VLD1 (R6), V30.D[1]
+	WORD $0x6e7cdfdf // fmul.2d v31, v30, v28
+	WORD $0x6e7fdfde // fmul.2d v30, v30, v31
+	WORD $0x6e7bdffd // fmul.2d v29, v31, v27
+	WORD $0x4e7fd400 // fadd.2d v0, v0, v31
+	WORD $0x4e7ed484 // fadd.2d v4, v4, v30
+	WORD $0x4e7dd508 // fadd.2d v8, v8, v29
+	WORD $0x4ef1d77d // fsub.2d v29, v27, v17
+	WORD $0x6e6ddfbe // fmul.2d v30, v29, v13
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e7ed7de // fadd.2d v30, v30, v30
+	WORD $0x4e7ad7de // fadd.2d v30, v30, v26
+	WORD $0x4ee1bbde // fcvtzs.2d v30, v30
+	VMOV V30.D[0], R5
+	VMOV V30.D[1], R6
+	AND $511, R5
+	ADD R5<<3, R4, R5
+	VLD1 (R5), V30.D[0]
+	AND $511, R6
+	ADD R6<<3, R4, R6
+	VLD1 (R6), V30.D[1]
+	WORD $0x6e7cdfdf // fmul.2d v31, v30, v28
+	WORD $0x6e7fdfde // fmul.2d v30, v30, v31
+	WORD $0x6e7bdffd // fmul.2d v29, v31, v27
+	WORD $0x4e7fd421 // fadd.2d v1, v1, v31
+	WORD $0x4e7ed4a5 // fadd.2d v5, v5, v30
+	WORD $0x4e7dd529 // fadd.2d v9, v9, v29
+	WORD $0x4ef2d77d // fsub.2d v29, v27, v18
+	WORD $0x6e6edfbe // fmul.2d v30, v29, v14
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e7ed7de // fadd.2d v30, v30, v30
+	WORD $0x4e7ad7de // fadd.2d v30, v30, v26
+	WORD $0x4ee1bbde // fcvtzs.2d v30, v30
+	VMOV V30.D[0], R5
+	VMOV V30.D[1], R6
+	AND $511, R5
+	ADD R5<<3, R4, R5
+	VLD1 (R5), V30.D[0]
+	AND $511, R6
+	ADD R6<<3, R4, R6
+	VLD1 (R6), V30.D[1]
+	WORD $0x6e7cdfdf // fmul.2d v31, v30, v28
+	WORD $0x6e7fdfde // fmul.2d v30, v30, v31
+	WORD $0x6e7bdffd // fmul.2d v29, v31, v27
+	WORD $0x4e7fd442 // fadd.2d v2, v2, v31
+	WORD $0x4e7ed4c6 // fadd.2d v6, v6, v30
+	WORD $0x4e7dd54a // fadd.2d v10, v10, v29
+	WORD $0x4ef3d77d // fsub.2d v29, v27, v19
+	WORD $0x6e6fdfbe // fmul.2d v30, v29, v15
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e7ed7de // fadd.2d v30, v30, v30
+	WORD $0x4e7ad7de // fadd.2d v30, v30, v26
+	WORD $0x4ee1bbde // fcvtzs.2d v30, v30
+	VMOV V30.D[0], R5
+	VMOV V30.D[1], R6
+	AND $511, R5
+	ADD R5<<3, R4, R5
+	VLD1 (R5), V30.D[0]
+	AND $511, R6
+	ADD R6<<3, R4, R6
+	VLD1 (R6), V30.D[1]
+	WORD $0x6e7cdfdf // fmul.2d v31, v30, v28
+	WORD $0x6e7fdfde // fmul.2d v30, v30, v31
+	WORD $0x6e7bdffd // fmul.2d v29, v31, v27
+	WORD $0x4e7fd463 // fadd.2d v3, v3, v31
+	WORD $0x4e7ed4e7 // fadd.2d v7, v7, v30
+	WORD $0x4e7dd56b // fadd.2d v11, v11, v29
+	SUBS $1, R3
+	BNE table
+	VST1.P [V0.D2, V1.D2, V2.D2, V3.D2], 64(R0)
+	VST1.P [V4.D2, V5.D2, V6.D2, V7.D2], 64(R0)
+	VST1.P [V8.D2, V9.D2, V10.D2, V11.D2], 64(R0)
+	RET
+
+integers:
+	VLD1R.P 8(R1), [V27.D2]
+	VLD1R.P 8(R2), [V28.D2]
+	WORD $0x4ef0d77d // fsub.2d v29, v27, v16
+	WORD $0x6e6cdfbe // fmul.2d v30, v29, v12
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e618bde // frintn.2d v30, v30
+	WORD $0x6e7cdfdf // fmul.2d v31, v30, v28
+	WORD $0x6e7fdfde // fmul.2d v30, v30, v31
+	WORD $0x6e7bdffd // fmul.2d v29, v31, v27
+	WORD $0x4e7fd400 // fadd.2d v0, v0, v31
+	WORD $0x4e7ed484 // fadd.2d v4, v4, v30
+	WORD $0x4e7dd508 // fadd.2d v8, v8, v29
+	WORD $0x4ef1d77d // fsub.2d v29, v27, v17
+	WORD $0x6e6ddfbe // fmul.2d v30, v29, v13
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e618bde // frintn.2d v30, v30
+	WORD $0x6e7cdfdf // fmul.2d v31, v30, v28
+	WORD $0x6e7fdfde // fmul.2d v30, v30, v31
+	WORD $0x6e7bdffd // fmul.2d v29, v31, v27
+	WORD $0x4e7fd421 // fadd.2d v1, v1, v31
+	WORD $0x4e7ed4a5 // fadd.2d v5, v5, v30
+	WORD $0x4e7dd529 // fadd.2d v9, v9, v29
+	WORD $0x4ef2d77d // fsub.2d v29, v27, v18
+	WORD $0x6e6edfbe // fmul.2d v30, v29, v14
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e618bde // frintn.2d v30, v30
+	WORD $0x6e7cdfdf // fmul.2d v31, v30, v28
+	WORD $0x6e7fdfde // fmul.2d v30, v30, v31
+	WORD $0x6e7bdffd // fmul.2d v29, v31, v27
+	WORD $0x4e7fd442 // fadd.2d v2, v2, v31
+	WORD $0x4e7ed4c6 // fadd.2d v6, v6, v30
+	WORD $0x4e7dd54a // fadd.2d v10, v10, v29
+	WORD $0x4ef3d77d // fsub.2d v29, v27, v19
+	WORD $0x6e6fdfbe // fmul.2d v30, v29, v15
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e618bde // frintn.2d v30, v30
+	WORD $0x6e7cdfdf // fmul.2d v31, v30, v28
+	WORD $0x6e7fdfde // fmul.2d v30, v30, v31
+	WORD $0x6e7bdffd // fmul.2d v29, v31, v27
+	WORD $0x4e7fd463 // fadd.2d v3, v3, v31
+	WORD $0x4e7ed4e7 // fadd.2d v7, v7, v30
+	WORD $0x4e7dd56b // fadd.2d v11, v11, v29
+	SUBS $1, R3
+	BNE integers
+	VST1.P [V0.D2, V1.D2, V2.D2, V3.D2], 64(R0)
+	VST1.P [V4.D2, V5.D2, V6.D2, V7.D2], 64(R0)
+	VST1.P [V8.D2, V9.D2, V10.D2, V11.D2], 64(R0)
+	RET
+
+// func errTrialsNEON(sums *[8]float64, x, importance *float64, n int, scale, inverse, offset *[8]float64, low, top float64, table *[512]float64)
+TEXT ·errTrialsNEON(SB), NOSPLIT, $0-80
+	MOVD inverse+40(FP), R0
+	VLD1 (R0), [V12.D2, V13.D2, V14.D2, V15.D2]
+	MOVD offset+48(FP), R0
+	VLD1 (R0), [V16.D2, V17.D2, V18.D2, V19.D2]
+	MOVD scale+32(FP), R0
+	VLD1 (R0), [V20.D2, V21.D2, V22.D2, V23.D2]
+	FMOVD low+56(FP), F24
+	FMOVD top+64(FP), F25
+	FMOVD $(256.0), F26
+	VDUP V24.D[0], V24.D2
+	VDUP V25.D[0], V25.D2
+	VDUP V26.D[0], V26.D2
+	MOVD sums+0(FP), R0
+	MOVD x+8(FP), R1
+	MOVD importance+16(FP), R2
+	MOVD n+24(FP), R3
+	MOVD table+72(FP), R4
+	VEOR V0.B16, V0.B16, V0.B16
+	VEOR V1.B16, V1.B16, V1.B16
+	VEOR V2.B16, V2.B16, V2.B16
+	VEOR V3.B16, V3.B16, V3.B16
+	CBZ R4, integers
+
+table:
+	VLD1R.P 8(R1), [V27.D2]
+	VLD1R.P 8(R2), [V28.D2]
+	WORD $0x4ef0d77d // fsub.2d v29, v27, v16
+	WORD $0x6e6cdfbe // fmul.2d v30, v29, v12
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e7ed7de // fadd.2d v30, v30, v30
+	WORD $0x4e7ad7de // fadd.2d v30, v30, v26
+	WORD $0x4ee1bbde // fcvtzs.2d v30, v30
+	VMOV V30.D[0], R5
+	VMOV V30.D[1], R6
+	AND $511, R5
+	ADD R5<<3, R4, R5
+	VLD1 (R5), V30.D[0]
+	AND $511, R6
+	ADD R6<<3, R4, R6
+	VLD1 (R6), V30.D[1]
+	WORD $0x6e74dfde // fmul.2d v30, v30, v20
+	WORD $0x4efed7bd // fsub.2d v29, v29, v30
+	WORD $0x6e7ddfbd // fmul.2d v29, v29, v29
+	WORD $0x6e7cdfbd // fmul.2d v29, v29, v28
+	WORD $0x4e7dd400 // fadd.2d v0, v0, v29
+	WORD $0x4ef1d77d // fsub.2d v29, v27, v17
+	WORD $0x6e6ddfbe // fmul.2d v30, v29, v13
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e7ed7de // fadd.2d v30, v30, v30
+	WORD $0x4e7ad7de // fadd.2d v30, v30, v26
+	WORD $0x4ee1bbde // fcvtzs.2d v30, v30
+	VMOV V30.D[0], R5
+	VMOV V30.D[1], R6
+	AND $511, R5
+	ADD R5<<3, R4, R5
+	VLD1 (R5), V30.D[0]
+	AND $511, R6
+	ADD R6<<3, R4, R6
+	VLD1 (R6), V30.D[1]
+	WORD $0x6e75dfde // fmul.2d v30, v30, v21
+	WORD $0x4efed7bd // fsub.2d v29, v29, v30
+	WORD $0x6e7ddfbd // fmul.2d v29, v29, v29
+	WORD $0x6e7cdfbd // fmul.2d v29, v29, v28
+	WORD $0x4e7dd421 // fadd.2d v1, v1, v29
+	WORD $0x4ef2d77d // fsub.2d v29, v27, v18
+	WORD $0x6e6edfbe // fmul.2d v30, v29, v14
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e7ed7de // fadd.2d v30, v30, v30
+	WORD $0x4e7ad7de // fadd.2d v30, v30, v26
+	WORD $0x4ee1bbde // fcvtzs.2d v30, v30
+	VMOV V30.D[0], R5
+	VMOV V30.D[1], R6
+	AND $511, R5
+	ADD R5<<3, R4, R5
+	VLD1 (R5), V30.D[0]
+	AND $511, R6
+	ADD R6<<3, R4, R6
+	VLD1 (R6), V30.D[1]
+	WORD $0x6e76dfde // fmul.2d v30, v30, v22
+	WORD $0x4efed7bd // fsub.2d v29, v29, v30
+	WORD $0x6e7ddfbd // fmul.2d v29, v29, v29
+	WORD $0x6e7cdfbd // fmul.2d v29, v29, v28
+	WORD $0x4e7dd442 // fadd.2d v2, v2, v29
+	WORD $0x4ef3d77d // fsub.2d v29, v27, v19
+	WORD $0x6e6fdfbe // fmul.2d v30, v29, v15
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e7ed7de // fadd.2d v30, v30, v30
+	WORD $0x4e7ad7de // fadd.2d v30, v30, v26
+	WORD $0x4ee1bbde // fcvtzs.2d v30, v30
+	VMOV V30.D[0], R5
+	VMOV V30.D[1], R6
+	AND $511, R5
+	ADD R5<<3, R4, R5
+	VLD1 (R5), V30.D[0]
+	AND $511, R6
+	ADD R6<<3, R4, R6
+	VLD1 (R6), V30.D[1]
+	WORD $0x6e77dfde // fmul.2d v30, v30, v23
+	WORD $0x4efed7bd // fsub.2d v29, v29, v30
+	WORD $0x6e7ddfbd // fmul.2d v29, v29, v29
+	WORD $0x6e7cdfbd // fmul.2d v29, v29, v28
+	WORD $0x4e7dd463 // fadd.2d v3, v3, v29
+	SUBS $1, R3
+	BNE table
+	VST1.P [V0.D2, V1.D2, V2.D2, V3.D2], 64(R0)
+	RET
+
+integers:
+	VLD1R.P 8(R1), [V27.D2]
+	VLD1R.P 8(R2), [V28.D2]
+	WORD $0x4ef0d77d // fsub.2d v29, v27, v16
+	WORD $0x6e6cdfbe // fmul.2d v30, v29, v12
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e618bde // frintn.2d v30, v30
+	WORD $0x6e74dfde // fmul.2d v30, v30, v20
+	WORD $0x4efed7bd // fsub.2d v29, v29, v30
+	WORD $0x6e7ddfbd // fmul.2d v29, v29, v29
+	WORD $0x6e7cdfbd // fmul.2d v29, v29, v28
+	WORD $0x4e7dd400 // fadd.2d v0, v0, v29
+	WORD $0x4ef1d77d // fsub.2d v29, v27, v17
+	WORD $0x6e6ddfbe // fmul.2d v30, v29, v13
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e618bde // frintn.2d v30, v30
+	WORD $0x6e75dfde // fmul.2d v30, v30, v21
+	WORD $0x4efed7bd // fsub.2d v29, v29, v30
+	WORD $0x6e7ddfbd // fmul.2d v29, v29, v29
+	WORD $0x6e7cdfbd // fmul.2d v29, v29, v28
+	WORD $0x4e7dd421 // fadd.2d v1, v1, v29
+	WORD $0x4ef2d77d // fsub.2d v29, v27, v18
+	WORD $0x6e6edfbe // fmul.2d v30, v29, v14
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e618bde // frintn.2d v30, v30
+	WORD $0x6e76dfde // fmul.2d v30, v30, v22
+	WORD $0x4efed7bd // fsub.2d v29, v29, v30
+	WORD $0x6e7ddfbd // fmul.2d v29, v29, v29
+	WORD $0x6e7cdfbd // fmul.2d v29, v29, v28
+	WORD $0x4e7dd442 // fadd.2d v2, v2, v29
+	WORD $0x4ef3d77d // fsub.2d v29, v27, v19
+	WORD $0x6e6fdfbe // fmul.2d v30, v29, v15
+	WORD $0x4e78f7de // fmax.2d v30, v30, v24
+	WORD $0x4ef9f7de // fmin.2d v30, v30, v25
+	WORD $0x4e618bde // frintn.2d v30, v30
+	WORD $0x6e77dfde // fmul.2d v30, v30, v23
+	WORD $0x4efed7bd // fsub.2d v29, v29, v30
+	WORD $0x6e7ddfbd // fmul.2d v29, v29, v29
+	WORD $0x6e7cdfbd // fmul.2d v29, v29, v28
+	WORD $0x4e7dd463 // fadd.2d v3, v3, v29
+	SUBS $1, R3
+	BNE integers
+	VST1.P [V0.D2, V1.D2, V2.D2, V3.D2], 64(R0)
+	RET
+
+// func subMatMul4x8NEON(k int, a *float64, lda int, b, c *float64, ldc int)
+TEXT ·subMatMul4x8NEON(SB), NOSPLIT, $0-48
+	MOVD k+0(FP), R0
+	MOVD lda+16(FP), R1
+	MOVD b+24(FP), R2
+	MOVD c+32(FP), R3
+	MOVD ldc+40(FP), R4
+	MOVD a+8(FP), R8
+	MOVD R3, R6
+	VLD1 (R6), [V0.D2, V1.D2, V2.D2, V3.D2]
+	ADD R4, R6
+	ADD R1, R8, R9
+	VLD1 (R6), [V4.D2, V5.D2, V6.D2, V7.D2]
+	ADD R4, R6
+	ADD R1, R9, R10
+	VLD1 (R6), [V8.D2, V9.D2, V10.D2, V11.D2]
+	ADD R4, R6
+	ADD R1, R10, R11
+	VLD1 (R6), [V12.D2, V13.D2, V14.D2, V15.D2]
+	ADD R4, R6
+
+loop:
+	VLD1 (R2), [V24.D2, V25.D2, V26.D2, V27.D2]
+	ADD $128, R2
+	VLD1R.P 8(R8), [V28.D2]
+	WORD $0x4ef8cf80 // fmls.2d v0, v28, v24
+	WORD $0x4ef9cf81 // fmls.2d v1, v28, v25
+	WORD $0x4efacf82 // fmls.2d v2, v28, v26
+	WORD $0x4efbcf83 // fmls.2d v3, v28, v27
+	VLD1R.P 8(R9), [V29.D2]
+	WORD $0x4ef8cfa4 // fmls.2d v4, v29, v24
+	WORD $0x4ef9cfa5 // fmls.2d v5, v29, v25
+	WORD $0x4efacfa6 // fmls.2d v6, v29, v26
+	WORD $0x4efbcfa7 // fmls.2d v7, v29, v27
+	VLD1R.P 8(R10), [V30.D2]
+	WORD $0x4ef8cfc8 // fmls.2d v8, v30, v24
+	WORD $0x4ef9cfc9 // fmls.2d v9, v30, v25
+	WORD $0x4efacfca // fmls.2d v10, v30, v26
+	WORD $0x4efbcfcb // fmls.2d v11, v30, v27
+	VLD1R.P 8(R11), [V31.D2]
+	WORD $0x4ef8cfec // fmls.2d v12, v31, v24
+	WORD $0x4ef9cfed // fmls.2d v13, v31, v25
+	WORD $0x4efacfee // fmls.2d v14, v31, v26
+	WORD $0x4efbcfef // fmls.2d v15, v31, v27
+	SUBS $1, R0
+	BNE loop
+	VST1 [V0.D2, V1.D2, V2.D2, V3.D2], (R3)
+	ADD R4, R3
+	VST1 [V4.D2, V5.D2, V6.D2, V7.D2], (R3)
+	ADD R4, R3
+	VST1 [V8.D2, V9.D2, V10.D2, V11.D2], (R3)
+	ADD R4, R3
+	VST1 [V12.D2, V13.D2, V14.D2, V15.D2], (R3)
+	ADD R4, R3
+	RET
+
+// func subMatMul1x8NEON(k int, a *float64, lda int, b, c *float64, ldc int)
+TEXT ·subMatMul1x8NEON(SB), NOSPLIT, $0-48
+	MOVD k+0(FP), R0
+	MOVD lda+16(FP), R1
+	MOVD b+24(FP), R2
+	MOVD c+32(FP), R3
+	MOVD ldc+40(FP), R4
+	MOVD a+8(FP), R8
+	MOVD R3, R6
+	VLD1 (R6), [V0.D2, V1.D2, V2.D2, V3.D2]
+	ADD R4, R6
+
+loop:
+	VLD1 (R2), [V24.D2, V25.D2, V26.D2, V27.D2]
+	ADD $128, R2
+	VLD1R.P 8(R8), [V28.D2]
+	WORD $0x4ef8cf80 // fmls.2d v0, v28, v24
+	WORD $0x4ef9cf81 // fmls.2d v1, v28, v25
+	WORD $0x4efacf82 // fmls.2d v2, v28, v26
+	WORD $0x4efbcf83 // fmls.2d v3, v28, v27
+	SUBS $1, R0
+	BNE loop
+	VST1 [V0.D2, V1.D2, V2.D2, V3.D2], (R3)
+	ADD R4, R3
+	RET
+
+// func decodeBF16NEON(dst *float32, src *byte, blocks int)
+TEXT ·decodeBF16NEON(SB), NOSPLIT, $0-24
+	MOVD dst+0(FP), R0
+	MOVD src+8(FP), R1
+	MOVD blocks+16(FP), R2
+
+loop:
+	VLD1.P 32(R1), [V4.H8, V5.H8]
+	WORD $0x2e613880 // shll v0, v4
+	WORD $0x6e613881 // shll2 v1, v4
+	WORD $0x2e6138a2 // shll v2, v5
+	WORD $0x6e6138a3 // shll2 v3, v5
+	VST1.P [V0.S4, V1.S4, V2.S4, V3.S4], 64(R0)
+	SUBS $1, R2
+	BNE loop
+	RET
+
+// func decodeF16NEON(dst *float32, src *byte, blocks int)
+TEXT ·decodeF16NEON(SB), NOSPLIT, $0-24
+	MOVD dst+0(FP), R0
+	MOVD src+8(FP), R1
+	MOVD blocks+16(FP), R2
+
+loop:
+	VLD1.P 32(R1), [V4.H8, V5.H8]
+	WORD $0x0e217880 // fcvtl v0, v4
+	WORD $0x4e217881 // fcvtl2 v1, v4
+	WORD $0x0e2178a2 // fcvtl v2, v5
+	WORD $0x4e2178a3 // fcvtl2 v3, v5
+	VST1.P [V0.S4, V1.S4, V2.S4, V3.S4], 64(R0)
+	SUBS $1, R2
+	BNE loop
+	RET

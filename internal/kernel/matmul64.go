@@ -43,7 +43,7 @@ func SubMatMul64(c []float64, ldc int, a []float64, lda, m int, b []float64, k i
 // registerTiles64 holds the rows and columns of C that the kernels of each variant keep in
 // registers; they also accept single rows.
 var registerTiles64 = [numVariants]struct{ rows, columns int }{
-	pureGo: {1, PanelWidth64}, neon: {1, PanelWidth64}, avx2: {4, 8}, avx512: {8, PanelWidth64},
+	pureGo: {1, PanelWidth64}, neon: {4, 8}, avx2: {4, 8}, avx512: {8, PanelWidth64},
 }
 
 // subMatMulGo is the definition of the product, for any number of rows. Strides are in bytes.

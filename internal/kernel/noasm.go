@@ -65,10 +65,6 @@ func (v variant) normGrad(dst, grad, x, weight *float32, r, k float32, blocks in
 	normGradGo(dst, grad, x, weight, r, k, blocks)
 }
 
-func (v variant) dotRows(dst, x, matrix *float32, ld int, rows *int32, fours, blocks int) {
-	dotRowsGo(dst, x, matrix, ld, rows, fours, blocks)
-}
-
 func (v variant) geluMul(dst, gate, up *float32, blocks int) {
 	geluMulGo(dst, gate, up, blocks)
 }
@@ -103,6 +99,10 @@ func (v variant) expSum(acc *[16]float32, x *float32, shift float32, blocks int)
 
 func (v variant) klSum(acc *[16]float32, student, teacher *float32, lse float32, blocks int) {
 	klSumGo(acc, student, teacher, lse, blocks)
+}
+
+func (v variant) dotRows(dst, x, matrix *float32, ld int, rows *int32, fours, blocks int) {
+	dotRowsGo(dst, x, matrix, ld, rows, fours, blocks)
 }
 
 func (v variant) decodeF16(dst *float32, src *byte, blocks int) {

@@ -18,9 +18,9 @@ func matmul64(g *gen) {
 	}
 }
 
-func (g *gen) tile64(i isa, rows int) {
-	columns := 2 * i.bytes / 8
-	g.begin(kernel{"subMatMul", i, "k int, a *float64, lda int, b, c *float64, ldc int", rows, columns},
+// tile64Signature returns the kernel of a tile and its comment.
+func tile64Signature(i isa, rows, columns int) (kernel, string) {
+	return kernel{"subMatMul", i, "k int, a *float64, lda int, b, c *float64, ldc int", rows, columns},
 		fmt.Sprintf(`computes a tile of %d x %d, k >= 1, where rows of a and c start
 lda and ldc bytes apart, rows of b 16 numbers,
 
@@ -30,7 +30,12 @@ lda and ldc bytes apart, rows of b 16 numbers,
 				c[i][j] = math.FMA(-a[i][l], b[l][j], c[i][j])
 			}
 		}
-	}`, rows, columns, rows, columns))
+	}`, rows, columns, rows, columns)
+}
+
+func (g *gen) tile64(i isa, rows int) {
+	columns := 2 * i.bytes / 8
+	g.begin(tile64Signature(i, rows, columns))
 	k, a, lda := g.argument("k"), g.argument("a"), g.argument("lda")
 	b, c, ldc := g.argument("b"), g.argument("c"), g.argument("ldc")
 

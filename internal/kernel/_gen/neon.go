@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -12,10 +13,10 @@ const rowsNEON = 6
 func arm64() *neonFile {
 	f := new(neonFile)
 	for rows := 1; rows <= rowsNEON; rows++ {
-		f.begin(kernel{"matmul", neon, matmulParameters, rows, 16}, 64, fmt.Sprintf(matmulDoc, rows, 16, " Nothing is fetched ahead."))
+		f.begin(kernel{"matmul", neon, matmulParameters, rows, 16}, fmt.Sprintf(matmulDoc, rows, 16, " Nothing is fetched ahead."))
 		f.tile(rows)
 	}
-	f.begin(kernel{name: "peak", set: neon, parameters: "steps int, x float32"}, 12, `runs a register-only loop on 24 vectors of 4 numbers, steps >= 1.
+	f.begin(kernel{name: "peak", set: neon, parameters: "steps int, x float32"}, `runs a register-only loop on 24 vectors of 4 numbers, steps >= 1.
 
 	for range steps {
 		for i := range s {
@@ -23,6 +24,14 @@ func arm64() *neonFile {
 		}
 	}`)
 	f.peak()
+	f.writeConstants()
+	functions[string, *neonValue](&neonBlocks{neonFile: f}, neon)
+	f.trial(false)
+	f.trial(true)
+	f.tile64(4)
+	f.tile64(1)
+	f.widen("decodeBF16", "shll", "BF16")
+	f.widen("decodeF16", "fcvtl", "F16")
 	return f
 }
 
@@ -30,12 +39,25 @@ func arm64() *neonFile {
 type neonFile struct {
 	kernels            []kernel
 	code, declarations strings.Builder
+	offsets            map[string]int // of the current function's arguments
 }
 
-// begin begins a function with so many bytes of arguments. Its comment is doc, which quotes the Go
-// loop that the function computes.
-func (f *neonFile) begin(k kernel, arguments int, doc string) {
-	f.kernels = append(f.kernels, k)
+// begin begins a function. Its comment is doc, which quotes the Go loop that the function computes.
+func (f *neonFile) begin(k kernel, doc string) {
+	f.kernels, f.offsets = append(f.kernels, k), map[string]int{}
+	arguments, waiting := 0, []string{} // their bytes; names whose type is still to come
+	for p := range strings.SplitSeq(k.parameters, ", ") {
+		name, kind, typed := strings.Cut(p, " ")
+		if waiting = append(waiting, name); !typed {
+			continue
+		}
+		size := cmp.Or(map[string]int{"bool": 1, "float32": 4}[kind], 8)
+		for _, name := range waiting {
+			f.offsets[name] = (arguments + size - 1) / size * size
+			arguments = f.offsets[name] + size
+		}
+		waiting = nil
+	}
 	doc = strings.NewReplacer("\n\t", "\n//\t", "\n", "\n// ").Replace(doc)
 	fmt.Fprintf(&f.declarations, "\n// %s %s\n//\n//go:noescape\nfunc %s(%s)\n", k.function(), doc, k.function(), k.parameters)
 	fmt.Fprintf(&f.code, "\n// func %s(%s)\nTEXT ·%s(SB), NOSPLIT, $0-%d\n", k.function(), k.parameters, k.function(), arguments)
@@ -44,6 +66,58 @@ func (f *neonFile) begin(k kernel, arguments int, doc string) {
 func (f *neonFile) line(format string, args ...any) { fmt.Fprintf(&f.code, "\t"+format+"\n", args...) }
 
 func (f *neonFile) label(name string) { fmt.Fprintf(&f.code, "\n%s:\n", name) }
+
+// into loads an integer or a pointer into a register.
+func (f *neonFile) into(register, argument string) {
+	f.line("MOVD %s+%d(FP), %s", argument, f.offsets[argument], register)
+}
+
+// opcodes has vector instructions with all registers 0, since Go's assembler lacks most that are
+// for floating point. They are for 4 lanes unless they end in ".2d". Source: Arm Architecture
+// Reference Manual, "Data Processing – Scalar Floating-Point and Advanced SIMD".
+var opcodes = map[string]uint32{
+	"fadd": 0x4e20d400, "fsub": 0x4ea0d400, "fmul": 0x6e20dc00, "fdiv": 0x6e20fc00, "fmax": 0x4e20f400, "fmin": 0x4ea0f400,
+	"fmla": 0x4e20cc00, "fmls": 0x4ea0cc00, "fcmgt": 0x6ea0e400, "bit": 0x6ea01c00, "orr": 0x4ea01c00, "eor": 0x6e201c00,
+	"add": 0x4ea08400, "sub": 0x6ea08400, "sshr #1": 0x4f3f0400, "shl #23": 0x4f375400,
+	"shll": 0x2e613800, "shll2": 0x6e613800, "fcvtl": 0x0e217800, "fcvtl2": 0x4e217800,
+	"fadd.2d": 0x4e60d400, "fsub.2d": 0x4ee0d400, "fmul.2d": 0x6e60dc00, "fmax.2d": 0x4e60f400, "fmin.2d": 0x4ee0f400,
+	"fmls.2d": 0x4ee0cc00, "frintn.2d": 0x4e618800, "fcvtzs.2d": 0x4ee1b800,
+}
+
+// op writes an instruction of opcodes on two or three vector registers, the destination first.
+func (f *neonFile) op(name string, registers ...int) {
+	word, ok := opcodes[name]
+	if !ok {
+		panic("gen: no instruction " + name)
+	}
+	var names []string
+	for i, r := range registers {
+		word, names = word|uint32(r)<<[]int{0, 5, 16}[i], append(names, fmt.Sprint("v", r))
+	}
+	f.line("WORD $%#08x // %s %s", word, name, strings.Join(names, ", "))
+}
+
+// widen writes a function that turns numbers of a 16-bit type into float32.
+func (f *neonFile) widen(name, instruction, kind string) {
+	f.begin(kernel{name: name, set: neon, parameters: "dst *float32, src *byte, blocks int"}, "decodes 16·blocks little-endian "+kind+" numbers, blocks >= 1.")
+	f.into("R0", "dst")
+	f.into("R1", "src")
+	f.into("R2", "blocks")
+	f.label("loop")
+	f.line("VLD1.P 32(R1), [V4.H8, V5.H8]")
+	for v := range 4 {
+		f.op(instruction+[]string{"", "2"}[v%2], v, 4+v/2)
+	}
+	f.line("VST1.P [V0.S4, V1.S4, V2.S4, V3.S4], 64(R0)")
+	f.repeat("R2", "loop")
+	f.line("RET")
+}
+
+// repeat counts a register down and jumps to a label unless it is 0.
+func (f *neonFile) repeat(register, label string) {
+	f.line("SUBS $1, %s", register)
+	f.line("BNE %s", label)
+}
 
 func (f *neonFile) zero(vector int) { f.line("VEOR V%d.B16, V%d.B16, V%d.B16", vector, vector, vector) }
 
@@ -63,8 +137,7 @@ func (f *neonFile) peak() {
 	for v := range sums {
 		f.fma(v, sums, sums)
 	}
-	f.line("SUBS $1, R0")
-	f.line("BNE loop")
+	f.repeat("R0", "loop")
 	f.line("RET")
 }
 
@@ -103,8 +176,7 @@ func (f *neonFile) tile(rows int) {
 			f.fma(4*r+v, x, 24+v)
 		}
 	}
-	f.line("SUBS $1, R0")
-	f.line("BNE loop")
+	f.repeat("R0", "loop")
 	for r := range rows {
 		f.line("VST1 %s, (R3)", vectors(4*r))
 		f.line("ADD R4, R3")

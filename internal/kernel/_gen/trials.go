@@ -17,9 +17,9 @@ func trials(g *gen) {
 	}
 }
 
-// trial generates the sums of a fit, or the errors, of 8 trials.
-func (g *gen) trial(i isa, errors bool) {
-	name, parameters := "fitTrials", "sums *[3][8]float64, x, importance *float64, n int, inverse, offset *[8]float64, low, top float64, table *[512]float64"
+// trialSignature describes the function for the sums of a fit, or for the errors.
+func trialSignature(errors bool) (name, parameters, doc string) {
+	name, parameters = "fitTrials", "sums *[3][8]float64, x, importance *float64, n int, inverse, offset *[8]float64, low, top float64, table *[512]float64"
 	sum := `
 		q := importance[i] * k
 		sums[0][j] += q
@@ -31,7 +31,7 @@ func (g *gen) trial(i isa, errors bool) {
 		d := x[i] - offset[j] - scale[j]*k
 		sums[j] += d * d * importance[i]`
 	}
-	g.function(i, name, parameters, `computes, for 8 trials j and n weights, n >= 1,
+	return name, parameters, `computes, for 8 trials j and n weights, n >= 1,
 
 	for i := range n {
 		k := min(max((x[i]-offset[j])*inverse[j], low), top)
@@ -39,8 +39,14 @@ func (g *gen) trial(i isa, errors bool) {
 			k = math.RoundToEven(k)
 		} else {
 			k = table[int(2*k+256)&511]
-		}`+sum+`
-	}`)
+		}` + sum + `
+	}`
+}
+
+// trial generates the sums of a fit, or the errors, of 8 trials.
+func (g *gen) trial(i isa, errors bool) {
+	name, parameters, doc := trialSignature(errors)
+	g.function(i, name, parameters, doc)
 	table := g.argument("table")
 	g.TESTQ(table, table)
 	g.JZ(operand.LabelRef("integers"))

@@ -9,6 +9,15 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
+// vector generates the functions on vectors for amd64, where gen is [blockwise].
+func vector(g *gen) {
+	g.writeConstants()
+	for _, i := range []isa{avx512, avx2} {
+		functions[reg.GPVirtual, vec](g, i)
+		g.dotRows(i)
+	}
+}
+
 // blockBytes is a block: 16 float32, one register of AVX-512 or two of AVX2.
 const blockBytes = 64
 
@@ -36,13 +45,13 @@ func (g *gen) each(f func(i int)) {
 	}
 }
 
-func (g *gen) load(base reg.Register) vec {
+func (g *gen) load(base reg.GPVirtual) vec {
 	v := g.vec()
 	g.each(func(i int) { g.VMOVUPS(at(base, i*g.bytes), v[i]) })
 	return v
 }
 
-func (g *gen) store(v vec, base reg.Register) {
+func (g *gen) store(v vec, base reg.GPVirtual) {
 	g.each(func(i int) { g.VMOVUPS(v[i], at(base, i*g.bytes)) })
 }
 
@@ -78,6 +87,21 @@ func (g *gen) add(x, y vec) vec { return g.binary(g.VADDPS, x, y) }
 func (g *gen) sub(x, y vec) vec { return g.binary(g.VSUBPS, x, y) }
 func (g *gen) mul(x, y vec) vec { return g.binary(g.VMULPS, x, y) }
 func (g *gen) div(x, y vec) vec { return g.binary(g.VDIVPS, x, y) }
+
+func (g *gen) zeros() vec {
+	v := g.vec()
+	g.each(func(i int) { g.zero(v[i]) })
+	return v
+}
+
+func (g *gen) copy(x vec) vec {
+	v := g.vec()
+	g.each(func(i int) { g.VMOVUPS(x[i], v[i]) })
+	return v
+}
+
+func (g *gen) addTo(z, x vec) { g.each(func(i int) { g.VADDPS(x[i], z[i], z[i]) }) }
+func (g *gen) maxTo(z, x vec) { g.each(func(i int) { g.VMAXPS(z[i], x[i], z[i]) }) }
 
 // fmaTo is z = fma(x, y, z).
 func (g *gen) fmaTo(z, x, y vec) {
@@ -193,4 +217,10 @@ func (g *gen) loop(pointers []reg.GPVirtual, body func()) {
 	}
 	g.DECQ(blocks)
 	g.JNZ(operand.LabelRef("loop"))
+}
+
+// end returns from the function.
+func (g *gen) end() {
+	g.VZEROUPPER()
+	g.RET()
 }
