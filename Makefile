@@ -185,6 +185,11 @@ check-converter: build ## all keys and tensors of our GGUF files beside those of
 	$(CONVERTER_VENV)/bin/python bench/peers/check_converter.py --paretopress bin/paretopress \
 		--llama-cpp $(CONVERTER_VENV)/llama_cpp_python-$(LLAMA_CPP_PYTHON)/vendor/llama.cpp $(CASES)
 
+MLX_VENV ?= .venv-mlx
+check-mlx: build ## folders for MLX, ours in mlx-lm and its own in the engine, for each family (CASES names some)
+	python3 -m venv $(MLX_VENV) && $(MLX_VENV)/bin/pip install -q -r bench/peers/requirements-mlx.txt
+	$(MLX_VENV)/bin/python bench/peers/check_mlx.py --paretopress bin/paretopress $(CASES)
+
 golden-converted: check-converter ## the oracle of mixtures, Qwen3.5 and Gemma 4, anew by transformers and llama.cpp's converter
 	$(CONVERTER_VENV)/bin/python bench/peers/golden_converted.py \
 		--llama-cpp $(CONVERTER_VENV)/llama_cpp_python-$(LLAMA_CPP_PYTHON)/vendor/llama.cpp > internal/modeltest/converted.json

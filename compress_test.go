@@ -31,8 +31,8 @@ func read(t *testing.T, path string) []byte {
 	return data
 }
 
-// TestCompress takes one job through its first file, a cancelled refining, a cancelled check and its end, and compares
-// the file with the one of an undisturbed call.
+// TestCompress takes one job through its first file, a cancelled refining, a cancelled check and
+// its end, and compares the file with the one of an undisturbed call.
 func TestCompress(t *testing.T) {
 	o, job := paretopress.Options{Data: t.TempDir()}, small(t)
 	job.Quick = true

@@ -68,8 +68,11 @@ func Check(ctx context.Context, c Checking, o Options) ([]check.Result, error) {
 		return nil, err
 	}
 	defer rs.CloseModels()
-	if c.Original == "" || len(c.Files) == 0 || c.MaxTokens < 0 || c.MaxKL < 0 {
-		return nil, fault.Usage("a check needs an original and a file, and no negative limit")
+	switch {
+	case c.Original == "" || len(c.Files) == 0:
+		return nil, fault.Usage("a check needs Original and at least one of Files")
+	case c.MaxTokens < 0 || c.MaxKL < 0:
+		return nil, fault.Usage("MaxTokens is %d and MaxKL %v; neither may be negative", c.MaxTokens, c.MaxKL)
 	}
 	report, err := rs.CheckFiles(ctx, c.Files, resolve.CheckOptions{Teacher: c.Original, Prompts: c.Prompts, MaxTokens: c.MaxTokens, MaxKL: c.MaxKL, Context: resolve.LongContext})
 	if err != nil {

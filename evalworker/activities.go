@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/worker"
 
+	"github.com/paretopress/paretopress/evalworker/remote"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/workflows"
@@ -69,12 +71,21 @@ func (a *Activities) Register(r worker.ActivityRegistry) {
 	}
 }
 
+// sender returns the link by which an activity offers its run to other machines. A run without a
+// store is offered to none, even by a worker that has one: the run's other workers may not.
+func (a *Activities) sender(ctx context.Context) *remote.Link {
+	if activity.IsActivity(ctx) && strings.HasPrefix(activity.GetInfo(ctx).TaskQueue, workflows.EvalQueue) {
+		return &remote.Link{}
+	}
+	return a.bench.link
+}
+
 // Prepare is [Workbench.Prepare].
 func (a *Activities) Prepare(ctx context.Context, in payload.PrepareInput) (payload.PrepareResult, error) {
 	return withHeartbeat(ctx, a, in, func(ctx context.Context, in payload.PrepareInput, report Reporter) (payload.PrepareResult, error) {
 		out, err := a.bench.Prepare(ctx, in, report)
 		if err == nil {
-			out.Shared, err = a.bench.link.Send(ctx, in.Folder, "")
+			out.Shared, err = a.sender(ctx).Send(ctx, in.Folder, "")
 		}
 		return out, err
 	})
@@ -107,7 +118,7 @@ func (a *Activities) Pick(ctx context.Context, in payload.PickInput) (payload.Pi
 	return withHeartbeat(ctx, a, in, func(ctx context.Context, in payload.PickInput, report Reporter) (payload.PickResult, error) {
 		out, err := a.bench.Pick(ctx, in, report)
 		if err == nil {
-			out.Shared, err = a.bench.link.Send(ctx, in.Folder, out.Ask)
+			out.Shared, err = a.sender(ctx).Send(ctx, in.Folder, out.Ask)
 		}
 		return out, err
 	})
@@ -120,7 +131,7 @@ func (a *Activities) Advance(ctx context.Context, in payload.AdvanceInput) (payl
 			return out, err
 		}
 		if out, err = a.bench.Advance(ctx, in, report); err == nil && !out.Done {
-			out.Shared, err = a.bench.link.Send(ctx, in.Folder, out.Ask)
+			out.Shared, err = a.sender(ctx).Send(ctx, in.Folder, out.Ask)
 		}
 		return out, err
 	})
@@ -158,7 +169,7 @@ func (a *Activities) PlanRefining(ctx context.Context, in payload.PlanRefiningIn
 			return out, err
 		}
 		if out, err = a.bench.PlanRefining(ctx, in, report); err == nil && out.Next != nil {
-			out.Shared, err = a.bench.link.SendRefining(ctx, in.Folder, out.Next.Number)
+			out.Shared, err = a.sender(ctx).SendRefining(ctx, in.Folder, out.Next.Number)
 		}
 		return out, err
 	})
@@ -191,7 +202,7 @@ func (a *Activities) Finalists(ctx context.Context, in payload.FinalistsInput) (
 			return out, err
 		}
 		if out, err = a.bench.Finalists(ctx, in, report); err == nil {
-			out.Shared, err = a.bench.link.Send(ctx, in.Folder, out.Ask)
+			out.Shared, err = a.sender(ctx).Send(ctx, in.Folder, out.Ask)
 		}
 		return out, err
 	})

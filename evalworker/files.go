@@ -157,9 +157,9 @@ func WroteBefore(path string, job jobs.Run) bool {
 // writeFile exports a point in the form that the runtime of the job loads. The numerics of the
 // check are the run's, since its model is loaded already.
 func (w *Workbench) writeFile(ctx context.Context, job jobs.Run, in ExportInput, report Reporter) (trial *writer.Trial, err error) {
-	in.Format, in.Force, in.OfRun, in.MaxWindows, in.Numerics = FormatGGUF, true, true, score.CheckWindows, job.Numerics
-	if job.Deployable != jobs.DeployableGGUF {
-		in.Format, in.Runtime = FormatHuggingFace, job.Deployable
+	in.Format, in.Force, in.OfRun, in.MaxWindows, in.Numerics = job.Runtime().Format, true, true, score.CheckWindows, job.Numerics
+	if in.Format == FormatHuggingFace {
+		in.Runtime = job.Deployable
 	}
 	if in.Command, err = job.CommandLine(); err != nil {
 		return nil, err

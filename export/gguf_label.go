@@ -58,7 +58,7 @@ func (l Label) apply(meta gguf.Metadata) gguf.Metadata {
 			{"general.base_model.0.repo_url", "https://huggingface.co/" + o.BaseModel}, {"general.source.huggingface.repository", o.BaseModel}}...)
 	}
 	setGiven(&meta, keys)
-	meta.Set("general.tags", o.tags(true))
+	meta.Set("general.tags", o.tags("GGUF"))
 	if len(o.Languages) > 0 {
 		meta.Set("general.languages", o.Languages)
 	}

@@ -112,14 +112,19 @@ func HuggingFace(dir string, ck *model.Checkpoint, cand model.Variant, o HFOptio
 	if err != nil {
 		return HFResult{}, fmt.Errorf("export: %w", err)
 	}
-	if _, err := os.Lstat(dir); err == nil {
-		return HFResult{}, fmt.Errorf("export: %s: %w", dir, fs.ErrExist)
-	}
 	files, err := e.files()
 	if err != nil {
 		return HFResult{}, fmt.Errorf("export: %w", err)
 	}
-	arrays := e.arrays()
+	return e.write(dir, "pt", files, e.arrays())
+}
+
+// write writes a folder of weights and other files. format is what the safetensors files say of
+// themselves.
+func (e *hfExport) write(dir, format string, files map[string][]byte, arrays []array) (HFResult, error) {
+	if _, err := os.Lstat(dir); err == nil {
+		return HFResult{}, fmt.Errorf("export: %s: %w", dir, fs.ErrExist)
+	}
 	total, need := int64(0), int64(0)
 	for _, a := range arrays {
 		total += a.bytes()
@@ -131,11 +136,11 @@ func HuggingFace(dir string, ck *model.Checkpoint, cand model.Variant, o HFOptio
 	if err := durable.CheckSpace(dir, need); err != nil {
 		return HFResult{}, fmt.Errorf("export: %w", err)
 	}
-	err = durable.Folder(dir, func(tmp string) error {
+	err := durable.Folder(dir, func(tmp string) error {
 		written := int64(0)
-		err := writeWeights(tmp, arrays, e.options.ShardBytes, func(n int64) error {
-			if written += n; o.Progress != nil {
-				return o.Progress(written, total)
+		err := writeWeights(tmp, format, arrays, e.options.ShardBytes, func(n int64) error {
+			if written += n; e.options.Progress != nil {
+				return e.options.Progress(written, total)
 			}
 			return nil
 		})

@@ -68,14 +68,20 @@ func (e *hfExport) copyCompanions(files map[string][]byte) error {
 	return nil
 }
 
-// editConfig adapts a config.json to the candidate.
-func (e *hfExport) editConfig(o *ordered.Object) error {
+// setDtype names the type of the weights in a config.json.
+func (e *hfExport) setDtype(o *ordered.Object) {
 	dtype := "torch_dtype"
 	if o.Get("dtype") != nil {
 		dtype = "dtype" // transformers 5
 	}
 	o.Set(dtype, torchNames[e.options.Dtype])
+}
+
+// editConfig adapts a config.json to the candidate.
+func (e *hfExport) editConfig(o *ordered.Object) error {
+	e.setDtype(o)
 	o.Remove("quantization_config")
+	o.Remove("quantization")       // MLX's
 	o.Remove("compression_config") // the old name of quantization_config
 	if q := e.quantizationConfig(); q != nil {
 		o.Set("quantization_config", q)

@@ -37,8 +37,9 @@ func HFBytes(ck *model.Checkpoint, o HFOptions) (HFSizes, error) {
 // Planned stands for weights that do not exist yet in a candidate for [HFPlan].
 type Planned struct {
 	RowsOf, ColsOf int
-	Size           int64         // bytes
-	Layout         packed.Layout // of groups of integers or of FP8; zero for other weights
+	Size           int64               // bytes
+	Layout         packed.Layout       // of groups of integers or of FP8; zero for other weights
+	Affine         packed.AffineLayout // for MLX; zero for other weights
 	FP8            bool
 	FourBit        string // "nf4" or "fp4" of bitsandbytes
 }

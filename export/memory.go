@@ -79,6 +79,7 @@ type Holding struct {
 	beside  int64 // numbers for each token that are alive all the time
 	batch   int   // tokens that are computed together
 	paged   bool  // by vLLM
+	mlx     bool  // it is held by mlx-lm
 	scales  int64 // bytes of the scales of an FP8 cache
 }
 
@@ -130,6 +131,9 @@ func VLLMMemoryOf(ck *model.Checkpoint) (Holding, error) {
 func (h Holding) At(n int, keys, values CacheType) (Memory, error) {
 	if h.paged {
 		return h.pages(n, keys, values), nil
+	}
+	if h.mlx {
+		return h.inMLX(n), nil
 	}
 	m := Memory{Weights: h.weights, Cache: h.state}
 	cells := padded(n)

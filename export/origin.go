@@ -127,10 +127,12 @@ var sourceTags = []string{"transformers", "transformers.js", "safetensors", "pyt
 	"fp16", "bf16", "vllm", "text-generation-inference", "endpoints_compatible", "autotrain_compatible"}
 
 // tags returns the tags of an export: its own, then the source's as far as they still hold.
-func (o Origin) tags(isGGUF bool) []string {
+func (o Origin) tags(format string) []string {
 	tags := []string{"paretopress"}
-	if isGGUF {
+	if runtime := strings.ToLower(format); strings.HasPrefix(runtime, "gguf") {
 		tags = append(tags, "gguf")
+	} else if strings.HasPrefix(runtime, FormatMLX) {
+		tags = append(tags, FormatMLX)
 	}
 	for _, tag := range o.Tags {
 		if !strings.Contains(tag, ":") && !contains(tags, tag) && !contains(sourceTags, tag) { // others, such as base_model:x, are the hub's own
@@ -155,7 +157,12 @@ func (o Origin) metadata(format string, tuned bool) []byte {
 		LicenseLink string   `yaml:"license_link,omitempty"`
 		Language    []string `yaml:"language,omitempty"`
 		Tags        []string `yaml:"tags"`
-	}{o.BaseModel, "", licenses, name, link, o.languages(), o.tags(strings.HasPrefix(format, "GGUF"))}
+		Library     string   `yaml:"library_name,omitempty"`
+		Pipeline    string   `yaml:"pipeline_tag,omitempty"`
+	}{o.BaseModel, "", licenses, name, link, o.languages(), o.tags(format), "", ""}
+	if contains(m.Tags, FormatMLX) { // by these the hub and LM Studio find it
+		m.Library, m.Pipeline = FormatMLX, "text-generation"
+	}
 	if o.BaseModel != "" {
 		m.Relation = "quantized"
 	}

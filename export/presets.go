@@ -36,8 +36,17 @@ func IsPreset(name string) bool {
 	return slices.ContainsFunc(presets, func(p preset) bool { return p.name == name })
 }
 
-// PresetBytes returns the size of the GGUF file that a preset makes of a model.
+// PresetBytes returns the size of the GGUF file that a preset makes of a model, or of the weights
+// that one of [MLXPresets] makes.
 func PresetBytes(ck *model.Checkpoint, name string) (int64, error) {
+	if slices.Contains(MLXPresets, name) {
+		sizes, err := MLXBytes(ck)
+		if err != nil {
+			return 0, err
+		}
+		_, bytes := sizes.Preset(name)
+		return bytes, nil
+	}
 	sizes, err := GGUFBytes(ck, nil, GGUFOptions{})
 	if err != nil {
 		return 0, err

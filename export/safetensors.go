@@ -45,7 +45,7 @@ func shards(arrays []array, limit int64) [][]array {
 // writeWeights writes arrays to dir as model.safetensors or, if they exceed limit bytes, as
 // model-00001-of-0000N.safetensors with an index. It calls done with the size of each array after
 // writing it; an error of done ends the writing.
-func writeWeights(dir string, arrays []array, limit int64, done func(int64) error) error {
+func writeWeights(dir, format string, arrays []array, limit int64, done func(int64) error) error {
 	parts := shards(arrays, limit)
 	index := struct {
 		Metadata struct {
@@ -62,7 +62,7 @@ func writeWeights(dir string, arrays []array, limit int64, done func(int64) erro
 			index.Metadata.Total += a.bytes()
 			index.Map[a.name] = name
 		}
-		if err := writeSafetensors(filepath.Join(dir, name), part, done); err != nil {
+		if err := writeSafetensors(filepath.Join(dir, name), format, part, done); err != nil {
 			return err
 		}
 	}
@@ -82,14 +82,14 @@ const headerRoom = 32
 
 // safetensorsHeader returns the header of a file, padded with spaces to the maximum size of its
 // entries, so that the size of a file is the sum of what its arrays add.
-func safetensorsHeader(arrays []array) []byte {
+func safetensorsHeader(format string, arrays []array) []byte {
 	room := headerRoom
 	entries := make([]safetensors.Entry, len(arrays))
 	for i, a := range arrays {
 		entries[i] = a.entry()
 		room += a.room()
 	}
-	return safetensors.Header(map[string]string{"format": "pt"}, entries, room, 8)
+	return safetensors.Header(map[string]string{"format": format}, entries, room, 8)
 }
 
 // room returns the space for the array's entry in a header.
@@ -108,7 +108,7 @@ func fileBytes(arrays []array) int64 {
 }
 
 // writeSafetensors writes one file.
-func writeSafetensors(path string, arrays []array, done func(int64) error) (err error) {
+func writeSafetensors(path, format string, arrays []array, done func(int64) error) (err error) {
 	f, err := os.Create(path)
 	if err != nil {
 		return err
@@ -119,7 +119,7 @@ func writeSafetensors(path string, arrays []array, done func(int64) error) (err 
 		}
 	}()
 	w := &counter{w: bufio.NewWriterSize(f, 1<<20)}
-	if _, err := w.Write(safetensorsHeader(arrays)); err != nil {
+	if _, err := w.Write(safetensorsHeader(format, arrays)); err != nil {
 		return err
 	}
 	for _, a := range arrays {

@@ -67,7 +67,7 @@ func parseName(name string) (Level, error) {
 	if err != nil || !rounded {
 		return l, err
 	}
-	if _, ggml := l.GGML(); ggml || l.operator == nil || l.method.Activations == (quant.Activations{}) {
+	if l.Type() != "" || l.operator == nil || l.method.Activations == (quant.Activations{}) {
 		return Level{}, fmt.Errorf("level %q: inputs are rounded to 8 bits for products with integers or FP8 numbers, as in int8%s, not with %s", name, roundedInputs, weights)
 	}
 	l.rounded = true
@@ -248,6 +248,9 @@ func (l Level) Plain() Level {
 	if layout, ok := l.Integers(); ok {
 		return mustParse("rtn-" + layout.String())
 	}
+	if layout, ok := l.Affine(); ok {
+		return mustParse("rtn-" + layout.String())
+	}
 	return l
 }
 
@@ -393,6 +396,26 @@ func (l Level) GGML() (t packed.GGMLType, ok bool) {
 	return 0, false
 }
 
+// Affine returns the layout of a level that is stored as MLX stores matrices.
+func (l Level) Affine() (layout packed.AffineLayout, ok bool) {
+	if a, is := l.operator.(quant.Affine); is {
+		return a.Affine(), true
+	}
+	return packed.AffineLayout{}, false
+}
+
+// Type returns the name of the level's type in llama.cpp or MLX, such as q4_K or 4b-g64-bf16; "" if
+// it has none.
+func (l Level) Type() string {
+	if t, ok := l.GGML(); ok {
+		return t.String()
+	}
+	if layout, ok := l.Affine(); ok {
+		return layout.String()
+	}
+	return ""
+}
+
 // FP8 reports whether the level stores numbers of 8-bit floating point.
 func (l Level) FP8() bool { return l.method != nil && l.method.Name == "fp8" }
 
@@ -409,6 +432,9 @@ func (l Level) FourBit() string {
 func (l Level) Loaded() string {
 	if _, ok := l.GGML(); ok {
 		return "llama.cpp"
+	}
+	if _, ok := l.Affine(); ok && !l.Narrower() {
+		return "MLX"
 	}
 	if layout, ok := l.Integers(); ok && !l.Narrower() && (layout.Bits == 4 || layout.Bits == 8) {
 		if l.rounded && !(layout.Symmetric && (layout.Bits == 4 || layout.Group == 0)) {

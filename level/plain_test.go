@@ -17,6 +17,10 @@ func TestPlain(t *testing.T) {
 			plainType, _ := plain.GGML()
 			plainLayout, _ := plain.Integers()
 			switch {
+			case !ggml && l.Type() != "": // MLX's
+				if plain.Calibrated() || plain.Type() != l.Type() {
+					t.Errorf("%v without calibration is %v", l, plain)
+				}
 			case !ggml && !integers:
 				if plain != l {
 					t.Errorf("%v became %v", l, plain)

@@ -51,10 +51,10 @@ var methods = []Method{
 	{Name: "wanda", Examples: []string{"wanda-0.50", "wanda-2:4"}, Description: "weights removed by size times that of their inputs", Needs: MeanSquares, Version: "wanda/1", parse: operator(prune.Parse)},
 	{Name: "lowrank", Examples: []string{"lowrank-0.50"}, Description: "a product of low rank and a sparse matrix, of as many numbers together", Needs: Gram, Version: "lowrank/1", parse: operator(prune.ParseLowRank)},
 
-	{Name: "rtn", Examples: []string{"rtn-4b-g64", "rtn-8b-gall-sym"}, Description: "integers in groups, each rounded by itself", Version: "rtn/1", Activations: quant.ActivationsINT8, parse: operator(quant.Parse)},
+	{Name: "rtn", Examples: []string{"rtn-4b-g64", "rtn-8b-gall-sym", "rtn-4b-g64-bf16"}, Description: "integers in groups, each rounded by itself", Version: "rtn/1", Activations: quant.ActivationsINT8, parse: quantized},
 	{Name: "gptq", Examples: []string{"gptq-3b-g64", "gptq-4b-g128-sym", "gptq-q4_K"}, Description: "integers in groups, or a type of ggml, errors absorbed by later columns", Needs: Gram, Version: "gptq/3", first: "gptq/2", Activations: quant.ActivationsINT8, parse: operator(quant.Parse)},
 	{Name: "actorder", Examples: []string{"actorder-3b-g64"}, Description: "like gptq, the columns with the largest inputs first, in groups that are fixed before", Needs: Gram, Version: "actorder/2", first: "actorder/1", Activations: quant.ActivationsINT8, parse: operator(quant.Parse)},
-	{Name: "cd", Examples: []string{"cd-3b-g64", "cd-4b-g128-sym", "cd-q3_K"}, Description: "like gptq, then codes and scales refined by coordinate descent", Needs: Gram, Version: "cd/3", first: "cd/2", Activations: quant.ActivationsINT8, parse: operator(quant.Parse)},
+	{Name: "cd", Examples: []string{"cd-3b-g64", "cd-4b-g128-sym", "cd-q3_K", "cd-4b-g64-bf16"}, Description: "like gptq, then codes and scales refined by coordinate descent", Needs: Gram, Version: "cd/3", first: "cd/2", Activations: quant.ActivationsINT8, parse: quantized},
 	{Name: "awq", Examples: []string{"awq-4b-g128", "awq-3b-g64-sym"}, Description: "integers in groups, columns first scaled by the size of their inputs", Needs: Gram, Version: "awq/2", first: "awq/1", parse: operator(quant.ParseAWQ)},
 	{Name: "squeeze", Examples: []string{"squeeze-3b", "squeeze-4b", "squeeze-3b-s0.45"}, Description: "a codebook for each row by weighted k-means; outliers may keep 16 bits", Needs: MeanSquares, Version: "squeeze/2", parse: operator(quant.ParseSqueeze)},
 	{Name: "lean", Examples: []string{"lean-3b"}, Description: "a codebook for each row by weighted k-means, errors absorbed by later columns", Needs: Gram, Version: "lean/4", first: "lean/3", parse: operator(quant.ParseLean)},
@@ -70,7 +70,7 @@ var methods = []Method{
 	{Name: "e5m2", Examples: []string{"e5m2"}, Description: "FP8 E5M2 numbers with a scale for each row", Version: "e5m2/1", parse: operator(quant.ParseE5M2)},
 	{Name: "nf4", Examples: []string{"nf4"}, Description: "bitsandbytes' 4 bits for normal weights, blocks of 64 with the least error", Loaded: "transformers", Version: "nf4/1", parse: operator(quant.ParseBitsAndBytes)},
 	{Name: "fp4", Examples: []string{"fp4"}, Description: "bitsandbytes' floats of 4 bits, blocks of 64 with the least error", Loaded: "transformers", Version: "fp4/1", parse: operator(quant.ParseBitsAndBytes)},
-	{Name: "imatrix", Examples: []string{"imatrix-q4_K", "imatrix-iq4_nl"}, Description: "a type of ggml, errors weighted by the mean squares of the inputs", Needs: MeanSquares, parse: operator(quant.Parse)},
+	{Name: "imatrix", Examples: []string{"imatrix-q4_K", "imatrix-iq4_nl", "imatrix-4b-g64-bf16"}, Description: "a type of ggml or MLX, errors weighted by the mean squares of the inputs", Needs: MeanSquares, parse: quantized},
 }
 
 // recorded lists the methods whose versions every bank records. Versions of other methods are
@@ -127,6 +127,14 @@ func operator[T Operator](parse func(name string) (T, error)) func(string) (Oper
 		}
 		return op, nil
 	}
+}
+
+// quantized parses the levels of the methods that MLX's layouts have too.
+func quantized(name string) (Operator, error) {
+	if quant.IsAffine(name) {
+		return operator(quant.ParseAffine)(name)
+	}
+	return operator(quant.Parse)(name)
 }
 
 // ggmlTypes lists ggml's types as levels name them.

@@ -40,6 +40,7 @@ type Checkpoint struct {
 	leftover string   // first tensor of an adapter among the weights; empty: none
 	lost     []string // what a conversion leaves out: see Warnings
 
+	converted  *converter  // that has made the tensors of a folder's; nil: none has
 	generation *Generation // replaces what the files say; nil: nothing does
 
 	tokenizer  func() (*tokenizer.Tokenizer, error)
@@ -229,7 +230,7 @@ func (c *Checkpoint) view() *Checkpoint {
 	return &Checkpoint{
 		base: c, ref: c.ref, config: c.config, tensors: c.tensors, names: c.names, files: c.files, weights: c.weights, single: c.single,
 		meta: c.meta, parts: c.parts, folder: c.folder, glob: c.glob, inputs: c.inputs, cache: c.cache,
-		pictures: c.pictures, settings: c.settings, ollama: c.ollama, leftover: c.leftover, lost: c.lost, generation: c.generation,
+		pictures: c.pictures, settings: c.settings, ollama: c.ollama, leftover: c.leftover, lost: c.lost, generation: c.generation, converted: c.converted,
 		tokenizer: c.tokenizer, vocabulary: c.vocabulary, digest: c.digest, close: func() error { return nil },
 	}
 }

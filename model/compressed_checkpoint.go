@@ -14,8 +14,9 @@ import (
 type quantizationJSON struct {
 	Method    string                    `json:"quant_method"`
 	In4Bit    bool                      `json:"load_in_4bit"` // of bitsandbytes
-	Bits      int                       `json:"bits"`         // MLX writes these two without a method
+	Bits      int                       `json:"bits"`         // MLX writes these three without a method
 	GroupSize int                       `json:"group_size"`
+	Mode      string                    `json:"mode"`
 	KVCache   *cacheJSON                `json:"kv_cache_scheme"`
 	Sparsity  struct{ Format string }   `json:"sparsity_config"`
 	Transform map[string]any            `json:"transform_config"`
@@ -62,8 +63,10 @@ func parseQuantization(data json.RawMessage) (*quantizationJSON, error) {
 		return nil, fault.Malformed("weight_block_size is %v, want a number of rows and one of columns", q.Block)
 	case q.Method == methodFP8:
 		return q, nil
-	case q.Method == "" && q.Bits > 0 && q.GroupSize > 0:
+	case q.Method == "" && q.Mode != "" && q.Mode != "affine":
 		return nil, errMLX
+	case q.Method == "" && q.Bits > 0 && q.GroupSize > 0:
+		return nil, nil // see unpackMLX
 	case q.Method != "compressed-tensors":
 		return nil, advise(fault.Unsupported("quantization_config of method %q", q.Method), "give the model in F32, F16, BF16 or FP8, as GGUF, in compressed-tensors or in the 4 bits of bitsandbytes (if its weights are such numbers, remove quantization_config from config.json)")
 	case q.KVCache.check() != nil:

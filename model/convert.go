@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model/gguf"
 )
 
@@ -49,7 +50,12 @@ func conversionOf(config []byte) *conversion {
 
 // run converts a model. If stored is nil, it only lists the tensors that config.json implies.
 func (f *conversion) run(config []byte, stored map[string]Tensor) (*converter, error) {
-	v := &converter{family: f, settings: config, stored: stored, unused: maps.Clone(stored), members: map[string]bool{}}
+	v := &converter{family: f, settings: config, stored: stored, unused: maps.Clone(stored), members: map[string]bool{}, keys: map[string]any{}, origins: map[string]Tensor{}}
+	for _, t := range stored {
+		_, quantized := t.compressed.(affine)
+		a, stack := t.compressed.(*assembled) // of gate and up
+		v.exact = v.exact || quantized || stack && len(t.Shape) == 3 && a.kind == packed.F32
+	}
 	v.json.Tie = f.tied
 	if v.read(&v.json); v.err != nil {
 		return nil, v.err
@@ -124,6 +130,7 @@ func (c *Checkpoint) convert(f *conversion, config []byte) error {
 		return err
 	}
 	c.parts, c.tensors, c.inputs, c.lost = []*gguf.File{g}, map[string]Tensor{}, nil, v.lost
+	c.converted = v
 	for _, t := range v.made {
 		c.tensors[t.Name] = t
 	}

@@ -25,6 +25,11 @@ type converter struct {
 
 	meta gguf.Metadata
 	made []Tensor
+
+	keys    map[string]any    // what set was given
+	origins map[string]Tensor // what put was given, by the name in the file
+	exact   bool              // all matrices are F32, since MLX has quantized some
+
 	lost []string // see Checkpoint.Warnings
 	err  error
 }
@@ -65,6 +70,7 @@ func (v *converter) within(member string, n, least, most int) int {
 
 // set sets a key of the architecture. An int is stored as uint32, and a float64 as float32.
 func (v *converter) set(key string, value any) {
+	v.keys[key] = value
 	switch x := value.(type) {
 	case int:
 		value = uint32(x)
@@ -133,8 +139,14 @@ func placeholderOf(shape ...int) Tensor { return Tensor{Shape: shape, kind: pack
 
 // put adds a tensor to the file. It keeps the type of its numbers; quantized ones become BF16.
 func (v *converter) put(name string, t Tensor) {
+	v.origins[name] = t
 	if _, ok := t.compressed.(*assembled); !ok && t.compressed != nil {
 		t = assemble(t.Shape, t).tensor()
+	}
+	if v.exact && len(t.Shape) > 1 { // among others, a matrix in F32 would not count as one: see listedConfig
+		a := assemble(t.Shape, t)
+		a.kind = packed.F32
+		t = a.tensor()
 	}
 	t.Name = name
 	v.made = append(v.made, t)

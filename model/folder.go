@@ -74,12 +74,20 @@ func openFolder(open source, glob func(pattern string) []string, ref string, lis
 // arrange turns the stored tensors into the model's. settings is the text model's config.json.
 func (c *Checkpoint) arrange(settings []byte) error {
 	converted := conversionOf(settings)
+	mlx, err := c.unpackMLX(settings)
+	if err != nil {
+		return err
+	}
 	if c.pictures || converted != nil { // text models that were saved alone may keep the prefix
 		c.takeText()
 	}
-	c.rename()
-	if err := c.decompress(settings); err != nil {
-		return adviseQuantized(err)
+	if err := c.fromMLX(); err != nil {
+		return err
+	}
+	if c.rename(); !mlx {
+		if err := c.decompress(settings); err != nil {
+			return adviseQuantized(err)
+		}
 	}
 	if converted != nil {
 		return c.convert(converted, settings)

@@ -23,19 +23,16 @@ var (
 
 // unwrap gives tensors the names that they had before the model was wrapped for training, and drops
 // what transformers ignores: TRL's value head, and the remains of an adapter. It refuses weights
-// that only PEFT or MLX can read.
+// that only PEFT can read.
 func (c *Checkpoint) unwrap() error {
 	tensors := map[string]Tensor{}
 	for _, stored := range slices.Sorted(maps.Keys(c.tensors)) {
 		t := c.tensors[stored]
 		t.Name = wrappers.ReplaceAllString(stored, "")
 		other, twice := tensors[t.Name]
-		_, scaled := c.tensors[strings.TrimSuffix(stored, ".weight")+".scales"]
 		switch {
 		case peftLayer.MatchString(t.Name):
 			return advise(fault.Malformed("the model was saved with a LoRA adapter that is not merged (tensor %s)", stored), mergeFirst)
-		case t.Type == "U32" && scaled:
-			return errMLX
 		case loraPart.MatchString(t.Name):
 			if c.leftover == "" {
 				c.leftover = stored
@@ -50,10 +47,6 @@ func (c *Checkpoint) unwrap() error {
 	c.tensors = tensors
 	return nil
 }
-
-// errMLX is the refusal of a folder in the quantized format of Apple's MLX.
-var errMLX = advise(fault.Unsupported("weights that MLX has quantized"),
-	"give the model that they were made from, or unpack them (mlx_lm.convert --hf-path FOLDER --dequantize --mlx-path unpacked)")
 
 // checkLayers returns an error if the tensors of a folder are for another number of layers than its
 // configuration. Either of the two may be the wrong one.

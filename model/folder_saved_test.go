@@ -187,7 +187,7 @@ func TestRefusedFolders(t *testing.T) {
 		refused(t, err, test.cause, test.next)
 	}
 	// The hub's client judges a model by config.json alone.
-	refused(t, CheckConfig([]byte(`{`+llamaJSON+`,"quantization_config":{"group_size":32,"bits":4}}`)), "MLX", "--dequantize")
+	refused(t, CheckConfig([]byte(`{`+llamaJSON+`,"quantization_config":{"group_size":32,"bits":4,"mode":"mxfp4"}}`)), "MLX", "--dequantize")
 	refused(t, CheckConfig([]byte(`{"model_type":"olmo"}`)), `architecture "olmo"`, "convert_hf_to_gguf.py")
 }
 

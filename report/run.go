@@ -85,7 +85,7 @@ type Model struct {
 	ID       string   `json:"id"`
 	Name     string   `json:"name,omitempty"`     // of a file that is not the run's, see [Run.AddOther]
 	Kinds    []string `json:"kinds,omitempty"`    // of a baseline; nil for others
-	Presets  []string `json:"presets,omitempty"`  // of llama.cpp with the same types; they are among Kinds too
+	Presets  []string `json:"presets,omitempty"`  // of the runtime with the same types; they are among Kinds too
 	Parent   string   `json:"parent,omitempty"`   // id of the point that was healed, for a healed one
 	Answer   bool     `json:"answer,omitempty"`   // the run ends with it: in a file or, without files, as an answer of the search
 	Bytes    int64    `json:"bytes"`              // stored size of the whole model

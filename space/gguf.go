@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/paretopress/paretopress/export"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/level"
@@ -31,7 +33,10 @@ func ggufUnits(s *search.Space, c model.Config, job jobs.Run, sizes *export.GGUF
 		for _, name := range types {
 			t, ok := packed.ParseGGMLType(name)
 			if !ok {
-				return fmt.Errorf("space: --types: ggml has no type %q for levels", name)
+				if preset := strings.ToUpper(name); export.IsPreset(preset) {
+					return fault.Setting("types", "%s is a preset and no type: --size %[1]s makes a file of its size", preset)
+				}
+				return fault.Setting("types", "ggml has no type %q for levels; paretopress bank levels lists them", name)
 			}
 			l, err := GGUFLevel(job, m, t)
 			if err != nil {

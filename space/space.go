@@ -63,6 +63,7 @@ func OfRun(ck *model.Checkpoint, job jobs.Run, digest string) (*search.Space, se
 type Sizes struct {
 	GGUF    *export.GGUFSizes
 	HF      *export.HFSizes
+	MLX     *export.MLXSizes
 	Beside  int64
 	Dropped map[string]int64 // by how many bytes a GGUF file grows beside its matrices without a sub-block
 
@@ -89,6 +90,12 @@ func SizesOf(ck *model.Checkpoint, job jobs.Run) (sizes Sizes, err error) {
 				return sizes, err
 			}
 		}
+	case jobs.DeployableMLX:
+		n, err := export.MLXBytes(ck)
+		if err != nil {
+			return sizes, fault.Setting("deployable", "%w", err)
+		}
+		sizes.MLX = &n
 	case jobs.DeployableVLLM, jobs.DeployableTransformers:
 		n, err := export.HFBytes(ck, export.HFOptions{Runtime: job.Deployable})
 		if err != nil {
@@ -164,6 +171,8 @@ func addUnits(s *search.Space, c model.Config, job jobs.Run, target search.Targe
 		switch {
 		case sizes.GGUF != nil:
 			return ggufUnits(s, c, job, sizes.GGUF, sizes.idle)
+		case sizes.MLX != nil:
+			return mlxUnits(s, c, job, sizes.MLX)
 		case sizes.HF != nil:
 			return hfUnits(s, c, job, sizes.HF)
 		}

@@ -12,8 +12,9 @@ import (
 
 // Compress carries out a whole run: it prepares the folder, builds the bank, searches, refines the
 // answers, scores the finalists on held-out text, heals points of the front if the job asks for it,
-// reports, and writes and checks its files. It resumes from what the folder holds. If it is cancelled or fails, it still derives
-// the front from the scores so far. Its input may be a [payload.Submission] too.
+// reports, and writes and checks its files. It resumes from what the folder holds. If it is
+// cancelled or fails, it still derives the front from the scores so far. Its input may be a
+// [payload.Submission] too.
 func Compress(ctx workflow.Context, in payload.RunInput) (payload.RunResult, error) {
 	if in.Folder == "" && in.Job == "" {
 		return payload.RunResult{}, temporal.NewNonRetryableApplicationError(`the workflow has no input; want a job, such as {"model": "builtin", "size": "2MB"}`, ErrBadSpec, nil)

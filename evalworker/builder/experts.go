@@ -15,11 +15,11 @@ import (
 // ExpertsVersion names the way in which new runs round stacks of experts: see [Builder.ByExpert].
 const ExpertsVersion = "experts/2"
 
-// WithoutFeedback returns the level that builds a type of ggml from mean squares alone, and any
-// other level as it is. Without correlations, the search of scales is all that there is to do.
+// WithoutFeedback returns the level that builds a type of ggml or MLX from mean squares alone, and
+// any other level as it is. Without correlations, the search of scales is all that there is to do.
 func WithoutFeedback(l level.Level) level.Level {
-	if kind, ok := l.GGML(); ok && l.Needs() > level.MeanSquares {
-		if plain, err := level.Parse("imatrix-" + kind.String()); err == nil {
+	if kind := l.Type(); kind != "" && l.Needs() > level.MeanSquares {
+		if plain, err := level.Parse("imatrix-" + kind); err == nil {
 			return plain
 		}
 	}
@@ -47,7 +47,7 @@ func (b *Builder) stackInputs(g evaluator.Gram) *stackInputs {
 // job returns the level and the factors by which the matrices of a stack are built in place of a
 // calibrated level l.
 func (s *stackInputs) job(ctx context.Context, l level.Level) (_ level.Level, _ []*obs.Factor, err error) {
-	if _, ggml := l.GGML(); ggml && (l.Needs() == level.MeanSquares || s.last && s.gram.Own == nil) {
+	if l.Type() != "" && (l.Needs() == level.MeanSquares || s.last && s.gram.Own == nil) {
 		for e := len(s.diagonal); e < len(s.gram.Experts); e++ {
 			s.diagonal = append(s.diagonal, obs.OfSquares(s.squares(e)))
 			s.diagonal[e].Brief = true

@@ -191,9 +191,9 @@ type TaskScore struct {
 // standard errors. Compressed versions of a dense model at this level cannot be told apart.
 func (s TaskScore) AtChance() bool { return s.Accuracy.Value <= s.Chance+float64(2*s.Accuracy.Error) }
 
-// Presets returns the names of llama.cpp's presets that have the types of the baseline.
+// Presets returns the names of the runtime's presets that have the types of the baseline.
 func (b Baseline) Presets() []string {
-	return slices.DeleteFunc(slices.Clone(b.Kinds), func(kind string) bool { return !export.IsPreset(kind) })
+	return slices.DeleteFunc(slices.Clone(b.Kinds), func(kind string) bool { return export.PresetOf(kind) == "" })
 }
 
 // PointID returns the short name of a model in a report: the first digits of its phenotype.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/objective"
 )
 
@@ -63,13 +64,14 @@ func (f Front) Worth(bytes int64, m *Measured, uniform string) string {
 		}
 	}
 	if larger != nil {
-		than := fmt.Sprintf("It is closer to the original than the types of llama.cpp's preset %s, which take %.0f %% more space.",
-			larger.Presets()[0], max(1, 100*(float64(larger.Bytes)/float64(bytes)-1)))
+		than := fmt.Sprintf("It is closer to the original than the types of %s's preset %s, which take %.0f %% more space.",
+			export.PresetOf(larger.Presets()[0]), larger.Presets()[0], max(1, 100*(float64(larger.Bytes)/float64(bytes)-1)))
 		if !objective.Ranks(larger.HeldOut.KL, m.KL) {
 			than = strings.Replace(than, "closer to the original than", "as good as", 1)
 		}
 		if objective.SameSize(larger.Bytes, bytes) {
-			than = fmt.Sprintf("The types of llama.cpp's preset %s, of the same size, are %.2g times as far from the original.", larger.Presets()[0], larger.HeldOut.KL.Value/m.KL.Value)
+			than = fmt.Sprintf("The types of %s's preset %s, of the same size, are %.2g times as far from the original.",
+				export.PresetOf(larger.Presets()[0]), larger.Presets()[0], larger.HeldOut.KL.Value/m.KL.Value)
 		}
 		all = append([]string{than}, all...)
 	}

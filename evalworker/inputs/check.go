@@ -51,8 +51,8 @@ type Searched struct {
 
 // Search is [CheckOn] with the target too, so that a forecast need not build the space again.
 func Search(ck *model.Checkpoint, job jobs.Run) (out Searched, err error) {
-	if c := ck.Config(); c.Listed() && job.Deployable != "" && job.Deployable != jobs.DeployableGGUF {
-		return out, fault.Job("--deployable %s: %s is written as GGUF only", job.Deployable, c.Family())
+	if c := ck.Config(); c.Listed() && job.Runtime().Format == "hf" {
+		return out, fault.Job("--deployable %s: %s is written as GGUF or for MLX only", job.Deployable, c.Family())
 	}
 	if c := ck.Config(); c.Listed() && job.Space == jobs.SpaceDrop {
 		return out, fault.Job("--space %s: no blocks can be left out of %s", job.Space, c.Family())

@@ -40,8 +40,9 @@ var evenTypes = []string{"f16", "q8_0", "q4_0"}
 // DefaultCacheTypes returns the types of llama.cpp's cache for a job that names none.
 func DefaultCacheTypes() []string { return slices.Clone(evenTypes) }
 
-// vllmTypes are vLLM's cache types: 16 bits, whichever the model has, and FP8.
-var vllmTypes = []string{"f16", level.CacheFP8}
+// otherTypes are the cache types of the runtimes beside llama.cpp. f16 stands for 16 bits,
+// whichever the model has.
+var otherTypes = map[string][]string{jobs.DeployableVLLM: {"f16", level.CacheFP8}, jobs.DeployableMLX: {"f16"}}
 
 // cacheUnit is the unit of a bank that has the costs of types which keys and values share.
 const cacheUnit = "cache"
@@ -61,16 +62,16 @@ func cacheOptionsOf(job jobs.Run, h export.Holding) (o cacheOptions, err error) 
 		_, err := export.ParseCacheType(name)
 		return err
 	}
-	vllm := job.Deployable == jobs.DeployableVLLM
-	if vllm {
-		names, known = vllmTypes, func(name string) error {
-			if !slices.Contains(vllmTypes, name) {
-				return fmt.Errorf("vllm has no cache of type %q: want %s", name, strings.Join(vllmTypes, ", "))
+	own, other := otherTypes[job.Deployable]
+	if other {
+		names, known = own, func(name string) error {
+			if !slices.Contains(own, name) {
+				return fmt.Errorf("%s has no cache of type %q: want %s", job.Deployable, name, strings.Join(own, ", "))
 			}
 			return nil
 		}
 	}
-	o = cacheOptions{even: vllm || len(job.CacheTypes) == 0 || h.Latent(), costs: map[string]map[string]float64{}}
+	o = cacheOptions{even: other || len(job.CacheTypes) == 0 || h.Latent(), costs: map[string]map[string]float64{}}
 	if len(job.CacheTypes) > 0 {
 		names = job.CacheTypes
 	}
@@ -92,8 +93,11 @@ func cacheOptionsOf(job jobs.Run, h export.Holding) (o cacheOptions, err error) 
 
 // holdingOf returns what the runtime of a job holds of a model.
 func holdingOf(ck *model.Checkpoint, job jobs.Run) (export.Holding, error) {
-	if job.Deployable == jobs.DeployableVLLM {
+	switch job.Deployable {
+	case jobs.DeployableVLLM:
 		return export.VLLMMemoryOf(ck)
+	case jobs.DeployableMLX:
+		return export.MLXMemoryOf(ck)
 	}
 	return export.MemoryOf(ck)
 }

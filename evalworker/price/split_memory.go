@@ -39,8 +39,8 @@ func SplitMemory(ctx context.Context, h *host.Host, r *rundir.Run, report payloa
 		return err
 	}
 	defer h.Pool.Release(s)
-	vllm := r.Job.Deployable == jobs.DeployableVLLM
-	if vllm { // llama.cpp has no such cache
+	other := r.Job.Deployable != jobs.DeployableGGUF
+	if other { // llama.cpp has no such cache
 		if s, err = h.Pool.Differentiable(s); err != nil {
 			return err
 		}
@@ -78,7 +78,7 @@ func SplitMemory(ctx context.Context, h *host.Host, r *rundir.Run, report payloa
 	if err != nil {
 		return err
 	}
-	if !vllm {
+	if !other {
 		small := useful(o.pairs(holding.Batch(smallBatch), length))
 		b, l, err := bestPair(r, small, memory, reads)
 		if err != nil {
@@ -98,8 +98,8 @@ func SplitMemory(ctx context.Context, h *host.Host, r *rundir.Run, report payloa
 	pair := all[best]
 	cache := func(p pricedPair, n int) jobs.PricedCache {
 		c := jobs.Cache{Context: n, Keys: p.keys.String(), Values: p.values.String(), Batch: batch, Single: holding.Single()}
-		if vllm {
-			c.Runtime, c.Single = jobs.DeployableVLLM, false // it takes what is left of the card for more texts
+		if other {
+			c.Runtime, c.Single = r.Job.Deployable, false // vLLM takes what is left of the card for more texts
 		}
 		return jobs.PricedCache{KL: p.kl, Cache: c}
 	}
@@ -109,7 +109,7 @@ func SplitMemory(ctx context.Context, h *host.Host, r *rundir.Run, report payloa
 	}
 	out := jobs.Shares{PricedCache: cache(pair, length), Memory: memory, WeightsBytes: memory - pair.beside, CacheBytes: held.Cache, ComputeBytes: held.Compute, Priced: len(text), CacheReads: reads}
 	longest := 0
-	if vllm { // the folder has the scales of this one or none
+	if other { // the folder has the scales of this one or none
 		all = all[best : best+1]
 	}
 	largest := r.Space.Bytes(make(search.Candidate, len(r.Space.Units)))

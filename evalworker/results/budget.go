@@ -178,7 +178,7 @@ func (f *finalBuilder) rank(r Role) int {
 	switch {
 	case r.Role == RoleDense, r.Role == RolePoint && answer():
 		return rankAnswer
-	case r.Role == RoleUniform && slices.Contains(f.answers, r.Of), export.IsPreset(r.Role) && f.run.Job.Target != "":
+	case r.Role == RoleUniform && slices.Contains(f.answers, r.Of), export.PresetOf(r.Role) != "" && f.run.Job.Target != "":
 		return rankCompared
 	case slices.Contains(knownPresets, r.Role):
 		return rankKnown

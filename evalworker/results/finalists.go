@@ -84,7 +84,7 @@ func Choose(ctx context.Context, h *host.Host, r *rundir.Run, step int, archive 
 	if err := f.rivals(archive, part); err != nil {
 		return nil, nil, err
 	}
-	if r.Job.Deployable == jobs.DeployableGGUF { // last, since they can have levels that the space lacks
+	if r.Job.Runtime().Presets { // last, since they can have levels that the space lacks
 		if err := addPresets(ctx, h, f); err != nil {
 			return nil, nil, err
 		}

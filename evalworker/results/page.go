@@ -104,12 +104,11 @@ func page(r *rundir.Run, front front.Front) (report.Run, error) {
 
 // exportCommand returns the command that exports POINT of a run.
 func exportCommand(job jobs.Run, id string) string {
-	options, suffix := "", ".gguf"
-	switch {
-	case job.Deployable == jobs.DeployableVLLM || job.Deployable == jobs.DeployableTransformers:
-		suffix = "" // a folder
-	case job.Deployable == "" && job.Quantizes(): // llama.cpp has no such levels
-		options = " --simulated"
+	options, suffix := "", job.Runtime().Suffix
+	if job.Deployable == "" {
+		if suffix = ".gguf"; job.Quantizes() { // llama.cpp has no such levels
+			options = " --simulated"
+		}
 	}
 	out := strings.TrimSuffix(job.ModelName(), ".gguf") + "-POINT" + suffix
 	return fmt.Sprintf("paretopress export %s POINT%s --out %s", jobs.ShellWord(id), options, jobs.ShellWord(out))

@@ -7,7 +7,6 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/rundir"
-	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
@@ -16,9 +15,9 @@ import (
 
 // knownPresets are the presets that people compare with first. A run that has no time for all of
 // them measures these.
-var knownPresets = []string{"Q4_K_M", "Q3_K_M", "Q2_K", "Q5_K_M", "Q6_K", "IQ4_XS", "IQ3_XXS", "IQ2_XXS", "Q8_0"}
+var knownPresets = []string{"Q4_K_M", "Q3_K_M", "Q2_K", "Q5_K_M", "Q6_K", "IQ4_XS", "IQ3_XXS", "IQ2_XXS", "Q8_0", "4bit", "mixed_3_4", "mixed_4_6", "3bit", "6bit", "8bit"}
 
-// addPresets adds the candidates that have the types of llama.cpp's presets, in roles of their
+// addPresets adds the candidates that have the types of the runtime's presets, in roles of their
 // names. They are rounded as all candidates are, so that only the choice of the types differs, and
 // also have types that the job leaves out. With a target, only the presets next to it in size are
 // added, one below and two above.
@@ -28,11 +27,11 @@ func addPresets(ctx context.Context, h *host.Host, f *finalBuilder) error {
 		return err
 	}
 	defer h.Pool.Release(s)
-	sizes, err := export.GGUFBytes(s.Checkpoint, nil, export.GGUFOptions{})
+	all, err := space.Presets(s.Checkpoint, f.run.Job)
 	if err != nil {
 		return fault.Mark(fault.ErrJob, err)
 	}
-	list := presets(f.run, s.Config(), sizes)
+	list := presets(f.run, s.Config(), all)
 	slices.SortStableFunc(list, func(a, b presetLevels) int { return cmp.Compare(a.bytes, b.bytes) })
 	if f.run.Job.Target != "" && len(f.finals) > 0 {
 		size := f.run.Space.Bytes(f.finals[len(f.finals)-1])
@@ -54,41 +53,31 @@ func addPresets(ctx context.Context, h *host.Host, f *finalBuilder) error {
 	return nil
 }
 
-// presetLevels are the levels of the matrices in one of llama.cpp's presets.
+// presetLevels are the levels of the matrices in a preset.
 type presetLevels struct {
 	name   string
 	levels map[string]search.Choice // by unit
 	bytes  int64                    // of the file
 }
 
-// presets returns the levels of llama.cpp's presets for the run's model. Those are left out whose
-// levels cannot be had: the bank of a run that built all levels of its space at its beginning gets
-// no others.
-func presets(r *rundir.Run, c model.Config, sizes export.GGUFSizes) (list []presetLevels) {
+// presets returns the presets whose levels a run can have: the bank of a run that built all levels
+// of its space at its beginning gets no others.
+func presets(r *rundir.Run, c model.Config, all []space.Preset) (list []presetLevels) {
 	idle := c.Idle()
-	for _, p := range export.Presets(c) {
-		n := presetLevels{p.Name, map[string]search.Choice{}, sizes.Fixed}
-		for _, m := range c.Matrices() {
-			at := slices.IndexFunc(r.Space.Units, func(u search.Unit) bool { return u.Name == m.Name })
-			if at >= 0 && idle[m.Name] { // as in the run's own files, or a preset could win by starving it
-				l := r.Space.Units[at].Levels[0]
-				n.levels[m.Name], n.bytes = l, n.bytes+l.Bytes
+	for _, p := range all {
+		n, whole := presetLevels{p.Name, map[string]search.Choice{}, r.Space.FixedBytes}, true
+		for _, u := range r.Space.Units {
+			if u.Params == 0 { // a sub-block
 				continue
 			}
-			l, err := space.GGUFLevel(r.Job, m, p.Types[m.Name])
-			if err != nil || l.Fits(m.Rows, m.Cols) != nil {
-				break
+			l, ok := p.Levels[u.Name]
+			if idle[u.Name] { // as in the run's own files, or a preset could win by starving it
+				l, ok = u.Levels[0], true
 			}
-			if at < 0 || !r.Prepared.OnDemand() && l.Stored() && r.Space.Units[at].Level(l.String()) < 0 {
-				break
-			}
-			bytes, err := sizes.Unit(m.Name, p.Types[m.Name])
-			if err != nil {
-				break
-			}
-			n.levels[m.Name], n.bytes = search.Choice{Name: l.String(), Bytes: bytes}, n.bytes+bytes
+			whole = whole && ok && (r.Prepared.OnDemand() || l.Name == search.LevelDense || u.Level(l.Name) >= 0)
+			n.levels[u.Name], n.bytes = l, n.bytes+l.Bytes
 		}
-		if len(n.levels) == len(p.Types) {
+		if whole {
 			list = append(list, n)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/runtest"
-	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/model"
@@ -30,11 +29,11 @@ func TestPresetsKeepMTP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sizes, err := export.GGUFBytes(ck, nil, export.GGUFOptions{})
+	all, err := space.Presets(ck, job)
 	if err != nil {
 		t.Fatal(err)
 	}
-	list := presets(&rundir.Run{Job: job, Space: s, Prepared: rundir.Prepared{Prices: price.SamplesVersion}}, ck.Config(), sizes)
+	list := presets(&rundir.Run{Job: job, Space: s, Prepared: rundir.Prepared{Prices: price.SamplesVersion}}, ck.Config(), all)
 	if len(list) == 0 {
 		t.Fatal("there are no presets")
 	}

@@ -35,9 +35,13 @@ func TestPresets(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		all, err := space.Presets(ck, job)
+		if err != nil {
+			t.Fatal(err)
+		}
 		before := s.Digest()
 		f := &finalBuilder{run: &rundir.Run{Job: job, Space: s, Prepared: rundir.Prepared{Prices: price.SamplesVersion}}}
-		list := presets(f.run, ck.Config(), sizes)
+		list := presets(f.run, ck.Config(), all)
 		for i, p := range export.Presets(ck.Config()) {
 			if i >= len(list) || list[i].name != p.Name {
 				t.Fatalf("%s %v: no candidate for %s", job.Space, job.Types, p.Name)
@@ -73,7 +77,7 @@ func TestPresets(t *testing.T) {
 		}
 		// A bank that has been built gets no further levels.
 		f = &finalBuilder{run: &rundir.Run{Job: job, Space: s}}
-		for _, p := range presets(f.run, ck.Config(), sizes) {
+		for _, p := range presets(f.run, ck.Config(), all) {
 			if f.with(p.levels); len(f.final.Beside) > 0 {
 				t.Errorf("%s: %s has levels that the bank lacks", job.Space, p.name)
 			}

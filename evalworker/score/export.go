@@ -62,7 +62,7 @@ func exportOnce(ctx context.Context, h *host.Host, in writer.Input, report paylo
 		}
 		in.Within = cmp.Or(in.Within, p.sizeLimit())
 	}
-	if in.Folder == "" && in.Bank == "" && in.Text == "" { // a listed model is only copied and rounded, at any size
+	if in.Folder == "" && in.Bank == "" && in.Text == "" && in.Format != writer.FormatMLX { // a listed model is only copied and rounded, at any size
 		if res, err := writer.WriteListed(ctx, h.Pool, in, errNotListed, report); !errors.Is(err, errNotListed) {
 			return res, err
 		}
@@ -172,8 +172,8 @@ func readText(x *writer.Subject, p *Point, in writer.Input) (err error) {
 // model: their smallest forms, integers of 4 bits, take a little less.
 const leastBits = 4.5
 
-// checkForeign returns an error for a folder whose levels are types of llama.cpp. No library of
-// Hugging Face's packs these, so that it would have 16 bits per weight, where the levels were
+// checkForeign returns an error for a folder whose levels are types of llama.cpp or MLX. No library
+// of Hugging Face's packs these, so that it would have 16 bits per weight, where the levels were
 // chosen for a size. Simulated asks for such a folder on purpose.
 func checkForeign(x *writer.Subject, in writer.Input) error {
 	c, levels, foreign := x.Slot.Config(), x.Levels.Expand(), ""
@@ -186,8 +186,8 @@ func checkForeign(x *writer.Subject, in writer.Input) error {
 		if grouped || l.FP8() || l.FourBit() != "" {
 			return nil
 		}
-		if t, ok := l.GGML(); ok {
-			foreign = t.String()
+		if l.Type() != "" {
+			foreign = l.Loaded() + ", such as " + l.Type()
 		}
 	}
 	if foreign == "" {
@@ -198,7 +198,7 @@ func checkForeign(x *writer.Subject, in writer.Input) error {
 		return err
 	}
 	runtime := cmp.Or(in.Runtime, jobs.DeployableTransformers)
-	return fault.Job("evalworker: the levels are types of llama.cpp, such as %s, which %s does not load: the folder would have 16 bits per weight. A compressed one comes from "+
+	return fault.Job("evalworker: the levels are types of %s, which %s does not load: the folder would have 16 bits per weight. A compressed one comes from "+
 		"`paretopress run --model %s --deployable %s --target bpw=%.1f`; --simulated writes the one in 16 bits",
 		foreign, runtime, jobs.ShellWord(x.Slot.Key.Ref), runtime, max(bits, leastBits))
 }

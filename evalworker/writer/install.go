@@ -16,9 +16,12 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 )
 
+// IsFolder reports whether the format is one of folders.
+func (in Input) IsFolder() bool { return in.Format == FormatHuggingFace || in.Format == FormatMLX }
+
 // card returns the path of the model card.
 func (in Input) card() string {
-	if in.Format == FormatHuggingFace {
+	if in.IsFolder() {
 		return filepath.Join(in.Out, cardFile)
 	}
 	return in.Out + cardSuffix
@@ -65,7 +68,7 @@ func stage(path string) (dir string, discard func(), err error) {
 // checkPaths returns an error if one of the paths exists and may not be replaced.
 func (in Input) checkPaths(paths ...string) error {
 	for _, path := range paths {
-		if path == in.Out && in.Format == FormatHuggingFace {
+		if path == in.Out && in.IsFolder() {
 			if err := checkFolder(path, in.Force); err != nil {
 				return err
 			}
@@ -210,7 +213,7 @@ func ownFile(err error) error {
 // folder that holds the model or the run.
 func (in Input) checkSources(x *Subject, paths ...string) error {
 	sources := append(x.Slot.Checkpoint.Paths(), in.Folder)
-	if in.Format != FormatHuggingFace { // others than the model stay in a folder
+	if !in.IsFolder() { // others than the model stay in a folder
 		sources = append(sources, in.Config, in.Delta, in.Text)
 	}
 	return checkSources(sources, paths...)
@@ -228,7 +231,7 @@ func checkSources(sources []string, paths ...string) error {
 // install moves the model and its other files, which are complete in the folder of path, to where
 // they belong, all or none.
 func (in Input) install(path string, card export.Card, made exported) error {
-	if in.Format == FormatHuggingFace {
+	if in.IsFolder() {
 		if !in.NoCard {
 			if err := durable.Write(filepath.Join(path, cardFile), card.Markdown()); err != nil {
 				return fmt.Errorf("writer: %w", err)

@@ -77,6 +77,7 @@ func (x *Subject) outline() (model.Variant, level.Assignment, error) {
 			rows, cols := l.Shape(config, shapes[unit])
 			planned := export.Planned{RowsOf: rows, ColsOf: cols, Size: l.Bytes(rows, cols), FP8: l.FP8(), FourBit: l.FourBit()}
 			planned.Layout, _ = l.Integers()
+			planned.Affine, _ = l.Affine()
 			out.Weights = planned
 		}
 		cand[unit] = out
@@ -106,6 +107,15 @@ func (x *Subject) card(in Input, made exported, check NLLCheck) export.Card {
 		Files: made.cardFiles(), Tuned: x.Delta != nil && !x.adapter,
 		Text: x.Text.Name, TextDigest: x.Text.Digest, SeqLen: x.SeqLen, Units: made.units, Notes: made.notes,
 		Check: made.trial.note(fmt.Sprintf("NLL %v where the evaluated candidate has %v, nats per token over %d tokens (%s numerics)", check.Exported, check.Evaluated, check.Tokens, check.Numerics)),
+	}
+	if in.Origin != nil {
+		c.Origin = *in.Origin
+	}
+	if in.Format == FormatMLX {
+		c.Notes = append(c.Notes, in.mlxUse())
+	}
+	if in.Note != "" {
+		c.Notes = append(c.Notes, in.Note)
 	}
 	if x.Delta != nil {
 		where := "is merged"

@@ -25,6 +25,7 @@ import (
 const (
 	FormatGGUF        = "gguf"
 	FormatHuggingFace = "hf"
+	FormatMLX         = export.FormatMLX
 )
 
 // Input says what to export, a point of a run or a model with a file of levels, and in which
@@ -37,7 +38,7 @@ type Input struct {
 	Bank   string // folder of a bank, for levels that need calibration
 	Delta  string // file of a fine-tuning delta for these levels; empty: the delta of a healed point, or none
 
-	Format      string // gguf, hf, recipe or evopress
+	Format      string // gguf, hf, mlx, recipe or evopress
 	Out         string // file or folder to write
 	Force       bool   // replace existing files; in a folder, those that an export wrote
 	Dense       string // see [export.GGUFOptions]
@@ -60,6 +61,10 @@ type Input struct {
 	Numerics   string // exact or fast; empty: exact
 	Command    string // for the model card
 	NoCard     bool   // write no model card
+	// Origin, if not nil, replaces what the model says of itself in the card, and Note is added
+	// there.
+	Origin *export.Origin
+	Note   string
 
 	OfRun bool // Out is a file of the run's own, whatever is beside it
 
@@ -104,6 +109,8 @@ type NLLCheck struct {
 const (
 	SameTolerance    = 1e-6
 	RoundedTolerance = 1e-3
+
+	normsTolerance = 1e-2 // MLX stores the norms of Qwen3.5 with 1 added, in bfloat16
 )
 
 // ErrDiffers marks the error of an export whose NLL is outside the tolerance.
@@ -128,6 +135,7 @@ type exported struct {
 	// merged is set if the evaluated candidate has some of the delta merged into 16-bit weights,
 	// where the export has it in the adapter.
 	merged bool
+	coarse bool // norms were rounded to 16 bits
 }
 
 // Check returns the input with a plain path, or an error if something that may not be replaced is
@@ -270,6 +278,8 @@ func write(ctx context.Context, in Input, path string, x *Subject, cand model.Va
 			return exported{}, fault.Mark(fault.ErrJob, err)
 		}
 		return exportedGGUF(res), nil
+	case FormatMLX:
+		return in.writeMLX(path, ck, cand, progress)
 	case FormatHuggingFace:
 		o := in.huggingFace(x)
 		o.Progress = progress
@@ -306,6 +316,9 @@ func (in Input) huggingFace(x *Subject) export.HFOptions {
 func (in Input) check(x *Subject) (err error) {
 	if x.adapter, err = in.needsAdapter(x); err != nil {
 		return err
+	}
+	if in.Format == FormatMLX {
+		return in.checkMLX(x)
 	}
 	if x.adapter && in.Format == FormatGGUF { // in a folder it is replaced with everything else
 		if err := in.checkPaths(in.adapter()); err != nil {
@@ -430,6 +443,9 @@ func (x *Subject) readBack(ctx context.Context, path string, want float64, made 
 	held, ok := x.Slot.Evaluator.(interface{ In16Bits() bool })
 	if len(made.rounded) > 0 || made.merged || ok && held.In16Bits() {
 		check.Tolerance = RoundedTolerance
+	}
+	if made.coarse {
+		check.Tolerance = normsTolerance
 	}
 	m := evaluator.NewPool(evaluator.Options{Threads: x.Options.Threads, Cache: -1, Evaluators: x.Options.Evaluators})
 	defer m.Close()

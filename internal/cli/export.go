@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -36,6 +35,8 @@ card is written next to it.
 
 --format hf writes a folder for Hugging Face transformers and, with --runtime vllm, for vLLM. Levels of 4 and 8
 bits are packed by compressed-tensors or bitsandbytes, and all others are written in 16 bits.
+
+--format mlx writes a folder for mlx-lm and LM Studio on a Mac, of levels such as cd-4b-g64-bf16.
 
 Low-rank fine-tuning of quantized levels (finetune --method lora, healed points) becomes an adapter:
 OUT-lora.gguf for llama.cpp's --lora, or adapter/ in the folder for PEFT and vLLM.
@@ -90,7 +91,7 @@ calibrated on.`,
 	f.StringVar(&in.Config, "config", "", "file of levels (default: the model as it is)")
 	f.StringVar(&in.Bank, "bank", "", "folder of the bank for levels that need calibration")
 	f.StringVar(&in.Delta, "delta", "", "delta of a fine-tuning to merge into these levels; for quantized ones it becomes an adapter (--method lora only), or with --simulated all is written in 16 bits")
-	f.StringVar(&in.Format, "format", "", "gguf; hf: a Hugging Face folder; recipe: for llm-compressor; evopress: EvoPress's file of levels or drops (default: what the run is deployable to, gguf)")
+	f.StringVar(&in.Format, "format", "", "gguf; hf: a Hugging Face folder; mlx: a folder for MLX; recipe: for llm-compressor; evopress: EvoPress's file of levels or drops (default: what the run is deployable to, gguf)")
 	f.StringVar(&in.Out, "out", "", "file or folder to write; a file comes into a folder that exists, or whose name ends with a slash")
 	f.BoolVar(&in.Force, "force", false, "replace an existing --out; in a folder, what an export wrote there, and no other files")
 	f.StringVar(&in.Runtime, "runtime", "", "transformers or vllm: what a folder of --format hf is for (default: what the run is deployable to, transformers)")
@@ -130,11 +131,8 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput) error {
 			return err
 		}
 		model, what = job.ModelName(), in.Point
-		if job.Deployable != "" && job.Deployable != jobs.DeployableGGUF {
-			in.Format = cmp.Or(in.Format, evalworker.FormatHuggingFace)
-			if in.Format == evalworker.FormatHuggingFace {
-				in.Runtime = cmp.Or(in.Runtime, job.Deployable)
-			}
+		if in.Format = cmp.Or(in.Format, job.Runtime().Format); in.Format == evalworker.FormatHuggingFace && in.Format == job.Runtime().Format {
+			in.Runtime = cmp.Or(in.Runtime, job.Deployable)
 		}
 	}
 	in.Format = cmp.Or(in.Format, evalworker.FormatGGUF)
@@ -142,14 +140,14 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput) error {
 	switch {
 	case in.Out == "":
 		return fault.BadSetting("out", "no path given")
-	case in.Format == evalworker.FormatHuggingFace && (suffix == ".gguf" || suffix == ".safetensors"):
-		return fault.BadSetting("out", "--format hf writes a folder, %s is the name of a file", in.Out)
+	case in.IsFolder() && (suffix == ".gguf" || suffix == ".safetensors"):
+		return fault.BadSetting("out", "--format %s writes a folder, %s is the name of a file", in.Format, in.Out)
 	case in.Format == evalworker.FormatGGUF && suffix == ".safetensors":
 		return fault.BadSetting("out", "%s is not the name of a GGUF file; --format hf writes a folder with safetensors", in.Out)
 	case in.TensorTypes != "" && filepath.Clean(in.TensorTypes) == filepath.Clean(in.Out):
 		return fault.Usage("--tensor-types and --out are one file, %s", in.Out)
-	case !slices.Contains([]string{evalworker.FormatGGUF, evalworker.FormatHuggingFace, evalworker.FormatRecipe, evalworker.FormatEvoPress}, in.Format):
-		return fault.BadSetting("format", "%q is not gguf, hf, recipe or evopress", in.Format)
+	case extensions[in.Format] == "" && !in.IsFolder():
+		return fault.BadSetting("format", "%q is not gguf, hf, mlx, recipe or evopress", in.Format)
 	case in.TensorTypes != "" && in.Format != evalworker.FormatGGUF:
 		return fault.Usage("--tensor-types needs --format gguf")
 	case in.Split != 0 && in.Format != evalworker.FormatGGUF:
@@ -219,6 +217,9 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput) error {
 	}
 	if n := len(res.Parts); n > 0 {
 		s.Printf("parts   %d files, to %s\n", n, filepath.Base(res.Parts[n-1]))
+	}
+	if res.Format == jobs.DeployableMLX {
+		s.Printf("start   %s\n", start.Model{Path: res.Path}.Server(res.Format))
 	}
 	if res.Adapter != "" {
 		runtime := jobs.DeployableGGUF

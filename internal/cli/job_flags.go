@@ -114,12 +114,12 @@ func jobFlags(f *pflag.FlagSet, j *jobs.Run) {
 	f.StringVar(&j.Task, "task", j.Task, "multiple-choice questions for the final models to answer, as eval --task")
 	f.StringVar(&j.Imatrix, "imatrix", j.Imatrix, "llama.cpp's importance file of the model (imatrix.gguf or .dat), to use instead of calibrating")
 	f.StringVar(&j.Space, "space", j.Space, "what to search over: quant, sparsity, drop (leave out sub-blocks), width (also narrow them) or joint (drop and quantize) (default quant)")
-	f.StringVar(&j.Deployable, "deployable", j.Deployable, "runtime that will load the result: gguf (llama.cpp), vllm or transformers. Sizes are those of its files (default: gguf, or none if --space is given)")
-	f.StringSliceVar(&j.Types, "types", j.Types, "levels to choose from with --deployable, of those of equal size the preferred one first: for gguf ggml's types, for the others dense, int8, smooth-int8, fp8 and layouts such as 4b-g64, each also with +a8 for 8-bit inputs, and for transformers nf4 and fp4 (default "+
-		strings.Join(jobs.DefaultTypes(jobs.DeployableGGUF), ",")+"; vllm, transformers: "+strings.Join(jobs.DefaultTypes(jobs.DeployableVLLM), ",")+")")
+	f.StringVar(&j.Deployable, "deployable", j.Deployable, "runtime that will load the result: gguf (llama.cpp), mlx (Macs), vllm or transformers. Sizes are those of its files (default: gguf, or none if --space is given)")
+	f.StringSliceVar(&j.Types, "types", j.Types, "levels to choose from with --deployable, of those of equal size the preferred one first: for gguf ggml's types, for mlx dense and layouts from 2b-g128 to 8b-g32, for the others dense, int8, smooth-int8, fp8 and layouts such as 4b-g64, each also with +a8 for 8-bit inputs, and for transformers nf4 and fp4 (default "+
+		strings.Join(jobs.DefaultTypes(jobs.DeployableGGUF), ",")+"; mlx: all layouts; vllm, transformers: "+strings.Join(jobs.DefaultTypes(jobs.DeployableVLLM), ",")+")")
 	f.StringVar(&j.Target, "target", j.Target, "size=90MB, bpw=3, sparsity=50% or drop=0.25, never exceeded (default: the whole front)")
-	f.StringSliceVar(&j.Sizes, "write", j.Sizes, "sizes of GGUF files to write after a search of the whole front, such as 4.5GB,6GB")
-	f.StringVar(&j.Memory, "memory", j.Memory, "memory that llama.cpp may take, such as 8GB: weights, cache and buffers; the types of the cache are chosen too. For --deployable vllm weights and cache, without its buffers")
+	f.StringSliceVar(&j.Sizes, "write", j.Sizes, "sizes of GGUF files or MLX folders to write after a search of the whole front, such as 4.5GB,6GB")
+	f.StringVar(&j.Memory, "memory", j.Memory, "memory that llama.cpp or MLX may take, such as 8GB: weights, cache and buffers; the types of the cache are chosen too. For --deployable vllm weights and cache, without its buffers")
 	f.StringVar(&j.Context, "context", j.Context, "tokens of context for --memory, such as 32k (default 8192, or as many as the model was trained for)")
 	f.StringSliceVar(&j.CacheTypes, "cache-types", j.CacheTypes, "types that the cache of --memory may have, keys and values in any pair, such as f16,q8_0,q5_1,q4_0; on NVIDIA cards most pairs are slower unless llama.cpp is built with GGML_CUDA_FA_QUANTS=all (default f16, q8_0 or q4_0 for both; vllm: f16 or fp8)")
 	f.Float64Var(&j.Speed, "speed", j.Speed, "tokens per second that the GGUF file is to generate at least, on --device")

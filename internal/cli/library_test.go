@@ -33,6 +33,11 @@ func TestLibraryWritesTheSame(t *testing.T) {
 	c, err := client.DialContext(t.Context(), client.Options{HostPort: server.Address(), Namespace: devserver.DefaultNamespace})
 	require.NoError(t, err)
 	defer c.Close()
+	// A worker with a store takes some of the steps, and must not give its store to a job without.
+	working, stop := context.WithCancel(t.Context())
+	env, store, stopped := dataEnv(t), t.TempDir(), make(chan result)
+	go func() { stopped <- callIn(working, env, "worker", "--address", server.Address(), "--store", store) }()
+	defer func() { stop(); <-stopped }()
 	for _, on := range []client.Client{nil, c} {
 		ctx, cancel := context.WithCancel(t.Context())
 		o := paretopress.Options{Data: t.TempDir(), Client: on, Progress: func(paretopress.Progress) { cancel() }}

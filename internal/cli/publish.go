@@ -51,6 +51,7 @@ there was nothing new. --stale ends with 0 if it lists a collection, and with 4 
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(&r.Sizes, "sizes", "", "presets of llama.cpp whose sizes the files have, or sizes such as 4.5GB; they are added to what the folder has (default for a new folder: "+publish.DefaultSizes+")")
+	f.StringVar(&r.Deployable, "deployable", "", "mlx: write a folder for MLX for each size, by default "+publish.DefaultMLXSizes+"; --upload is then the owner of a repository for each (default: gguf)")
 	f.StringVar(&r.Out, "out", "", "folder of the collection: a new one, or one that publish wrote")
 	f.StringVar(&r.Upload, "upload", "", "owner/name of a repository on the hub to upload the folder to, with the token in HF_TOKEN; it is created if necessary")
 	f.BoolVar(&r.Check, "check", false, "check how each file answers, as check does, and say so in the README; if one fails, nothing is uploaded")
@@ -81,6 +82,6 @@ there was nothing new. --stale ends with 0 if it lists a collection, and with 4 
 	memoryFlags(f, &s.resolver.Cache)
 	s.llamaFlag(f)
 	s.storeFlag(f)
-	briefHelp(cmd, "sizes", "out", "check", "upload", "private", "public", "stale", "pattern", "split", "context", "base-model", "text", "time", "data", "json")
+	briefHelp(cmd, "sizes", "deployable", "out", "check", "upload", "private", "public", "stale", "pattern", "split", "context", "base-model", "text", "time", "data", "json")
 	return cmd
 }

@@ -9,16 +9,19 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/score"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/hub"
+	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/report"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
-// isModelFile reports whether an argument of report names a file to be measured, and not a run.
+// isModelFile reports whether an argument of report names a model to be measured, and not a run.
 func isModelFile(name string) bool {
-	return strings.EqualFold(filepath.Ext(name), ".gguf") || strings.HasPrefix(name, "hf:") || strings.Contains(name, "://") && hub.IsRef(hub.Find(name))
+	folder := catalog.Exists(filepath.Join(name, "config.json")) && !catalog.Exists(filepath.Join(name, jobdir.RunJob))
+	return folder || strings.EqualFold(filepath.Ext(name), ".gguf") || strings.HasPrefix(name, "hf:") || strings.Contains(name, "://") && hub.IsRef(hub.Find(name))
 }
 
 // otherNames returns the shortest names that tell some files apart: their last elements, or else what

@@ -62,7 +62,7 @@ the command starts its own.`,
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&r.Size, "size", "", "write a GGUF file of at most this size, such as 4.5GB, or that of a preset, Q4_K_M; or several: 4.5GB,6GB")
+	f.StringVar(&r.Size, "size", "", "write a GGUF file of at most this size, such as 4.5GB, or that of a preset, Q4_K_M (4bit: a folder for MLX); or several: 4.5GB,6GB")
 	f.Float64Var(&r.BPW, "bpw", 0, "the same by bits per weight, such as 4.25")
 	jobFlags(f, &job)
 	f.StringVarP(&sf.file, "file", "f", "", "YAML file with the flags of the job")

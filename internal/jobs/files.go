@@ -21,10 +21,7 @@ func (j Run) Files() (files []File) {
 	if j.Deployable == "" {
 		return nil
 	}
-	suffix := ""
-	if j.Deployable == DeployableGGUF {
-		suffix = ".gguf"
-	}
+	suffix := j.Runtime().Suffix
 	if j.Rotate {
 		suffix = RotatedSuffix + suffix
 	}

@@ -30,7 +30,7 @@ const healRank = 1
 // take in other scales, which not all methods of quantization have. Every other change lies beside
 // them, so that its size counts.
 func (j Run) defaultHealMethod() string {
-	scaled := slices.ContainsFunc(quantMethods, func(m quantMethod) bool { return m.name == j.QuantMethod })
+	scaled := slices.Contains([]string{QuantGPTQ, QuantCD, QuantRTN, QuantImatrix, QuantActOrder}, j.QuantMethod)
 	switch {
 	case !j.Quantizes():
 		return "spiel-ag"

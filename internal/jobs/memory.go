@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -19,7 +20,7 @@ const DefaultContext = 8192
 
 // Cache is how llama.cpp, or another runtime, keeps the context of a model.
 type Cache struct {
-	Runtime string `json:"runtime,omitempty"` // vllm; empty: llama.cpp
+	Runtime string `json:"runtime,omitempty"` // vllm or mlx; empty: llama.cpp
 	Context int    `json:"context"`           // tokens
 	Keys    string `json:"cache_keys"`
 	Values  string `json:"cache_values"`
@@ -31,15 +32,15 @@ type Cache struct {
 
 // Start returns the command that starts a server of a model with the cache.
 func (c Cache) Start(path string) string {
-	server := "llama-server -m "
-	if c.Runtime == DeployableVLLM {
-		server = "vllm serve "
-	}
+	server := map[string]string{"": "llama-server -m ", DeployableVLLM: "vllm serve ", DeployableMLX: "mlx_lm.server --model "}[c.Runtime]
 	return server + ShellWord(path) + " " + c.Flags()
 }
 
 // Flags returns the server's flags for the cache.
 func (c Cache) Flags() string {
+	if c.Runtime == DeployableMLX { // it has no limit for the context, and would keep ten earlier ones
+		return "--prompt-cache-size 1 --prompt-concurrency 1 --decode-concurrency 1"
+	}
 	if c.Runtime == DeployableVLLM {
 		flags := fmt.Sprintf("--max-model-len %d", c.Context)
 		if c.Keys != "f16" {
@@ -146,8 +147,9 @@ func (j Run) validateMemory() error {
 	switch {
 	case j.Target != "" || len(j.Sizes) > 0:
 		return fault.Setting("memory", "the weights get what cache and buffers leave of it; leave out --size, --target and --write")
-	case j.Deployable != DeployableGGUF && j.Deployable != DeployableVLLM || !j.Quantizes() || j.Method != MethodGuided:
-		return fault.Setting("memory", "it is shared out for --deployable %s or %s and --space %s or %s, by --method %s", DeployableGGUF, DeployableVLLM, SpaceQuant, SpaceJoint, MethodGuided)
+	case !j.Runtime().Memory || !j.Quantizes() || j.Method != MethodGuided:
+		with := Runtimes(func(r Runtime) bool { return r.Memory })
+		return fault.Setting("memory", "it is shared out for --deployable %s and --space %s or %s, by --method %s", strings.Join(with, " or "), SpaceQuant, SpaceJoint, MethodGuided)
 	case j.Heal != "" && j.HealMethod != "scales":
 		return fault.Setting("heal-method", "%s leaves an adapter beside the weights, for which --memory has no room; take scales", j.HealMethod)
 	}

@@ -53,17 +53,6 @@ const (
 	NumericsFast  = "fast"
 )
 
-// Runtimes that a result can be made deployable to.
-const (
-	// llama.cpp: units, including embeddings and head, have ggml types, and sizes are counted as in
-	// the GGUF file
-	DeployableGGUF = "gguf"
-	// compressed-tensors formats that vLLM has kernels for; modules that it fuses into one matrix
-	// are one unit
-	DeployableVLLM         = "vllm"
-	DeployableTransformers = "transformers" // compressed-tensors formats that Hugging Face transformers unpacks
-)
-
 // Methods of the quant space.
 const (
 	QuantRTN      = "rtn"      // rounds each weight to nearest
@@ -72,21 +61,6 @@ const (
 	QuantActOrder = "actorder" // the same in the order of the inputs' size; integers only
 	QuantCD       = "cd"       // refines codes and scales after that, by coordinate descent
 )
-
-// quantMethod is a method of deployable spaces, and the formats that have its levels.
-type quantMethod struct {
-	name          string
-	gguf, tensors bool // for llama.cpp; as compressed-tensors
-}
-
-// quantMethods lists the methods of deployable spaces. All store scales, which can be healed.
-var quantMethods = []quantMethod{
-	{QuantGPTQ, true, true},
-	{QuantCD, true, true},
-	{QuantRTN, true, true},
-	{QuantImatrix, true, false},
-	{QuantActOrder, false, true},
-}
 
 // Where the inputs that levels are calibrated on come from.
 const (
@@ -130,7 +104,7 @@ type Run struct {
 	Calibrate string `json:"calibrate,omitempty" yaml:"calibrate,omitempty"`
 	// Space is sparsity, quant, drop, width or joint.
 	Space string `json:"space" yaml:"space"`
-	// Deployable is the runtime that must be able to load the result: gguf, vllm or transformers.
+	// Deployable is the runtime that must be able to load the result; see [Runtimes].
 	// If it is empty, levels can have any form.
 	Deployable string `json:"deployable,omitempty" yaml:"deployable,omitempty"`
 	// Target is the size to search for: sparsity=0.5, bpw=3, size=90MB, drop=0.25. If it is empty,
@@ -272,10 +246,13 @@ func (j *Run) SetDefaults() {
 			set(&j.SparsityStep, 0.125)
 		}
 	case SpaceQuant, SpaceJoint:
+		if j.Deployable == DeployableMLX { // which has no gptq
+			set(&j.QuantMethod, QuantCD)
+		}
 		set(&j.QuantMethod, QuantGPTQ)
 		if j.Deployable != "" {
 			if len(j.Types) == 0 {
-				j.Types = slices.Clone(DefaultTypes(j.Deployable))
+				j.Types = DefaultTypes(j.Deployable)
 			}
 			break
 		}
@@ -342,21 +319,6 @@ func (j Run) At(model, teacher string) Run {
 		j.KnownAs = name
 	}
 	return j
-}
-
-// DefaultTypes returns the default types of a quant space that is deployable to a runtime. If types
-// have the same size in a matrix, only the first is used, unless another is faster on the job's
-// device. Types that are worse than another one of at most their size are left out: iq4_nl replaces
-// q4_0, and 8b-gall-sym replaces int8 and fp8. iq3_s replaces q3_K of the same size, which is
-// faster on CPUs and has up to 13 % more KL in a mix. q4_1 is there for models whose weights lie on
-// its grid, since they were published so. Every default pays for some size: see "paretopress bank
-// survey". All other types of ggml together would lower the estimated KL of a mix by less than a
-// tenth, down to 2.8 bits a weight; below that iq1_m pays too.
-func DefaultTypes(deployable string) []string {
-	if deployable == DeployableGGUF {
-		return []string{"q8_0", "q6_K", "q5_K", "q5_1", "q5_0", "q4_1", "q4_K", "iq4_nl", "iq4_xs", "mxfp4", "iq3_s", "iq3_xxs", "q2_K", "iq2_s", "iq2_xxs"}
-	}
-	return []string{"dense", "8b-gall-sym", "4b-g32", "4b-g64", "4b-g128", "4b-g128-sym", "4b-gall-sym"}
 }
 
 // typeName returns the name of a type as levels have it: llama.cpp's files call q4_K Q4_K.
@@ -470,7 +432,7 @@ func (j Run) Validate() error {
 		return err
 	}
 	if j.Deployable != "" {
-		if err := oneOf("deployable", j.Deployable, DeployableGGUF, DeployableVLLM, DeployableTransformers); err != nil {
+		if err := oneOf("deployable", j.Deployable, Runtimes(nil)...); err != nil {
 			return err
 		}
 		if !j.Quantizes() {
@@ -487,6 +449,9 @@ func (j Run) Validate() error {
 		if j.Calibrate == CalibrateSequential {
 			return fault.Setting("imatrix", "it takes the place of --calibrate %s", j.Calibrate)
 		}
+	}
+	if j.Heal != "" && j.Deployable == DeployableMLX {
+		return fault.Setting("heal", "folders for MLX cannot be healed; --refine makes them better")
 	}
 	if err := cmp.Or(j.validateHealing(), j.validateRefining(), j.validateFold()); err != nil {
 		return err
@@ -533,8 +498,9 @@ func (j Run) Validate() error {
 			}
 		}
 	}
-	if len(j.Sizes) > 0 && (j.Deployable != DeployableGGUF || j.Target != "") {
-		return fault.Setting("write", "it is for --deployable %s without a target; --size has one size", DeployableGGUF)
+	if len(j.Sizes) > 0 && (!j.Runtime().Presets || j.Target != "") {
+		with := Runtimes(func(r Runtime) bool { return r.Presets })
+		return fault.Setting("write", "it is for --deployable %s without a target; --size has one size", strings.Join(with, " or "))
 	}
 	for i, size := range j.Sizes {
 		bytes, err := search.ParseSize(size)
@@ -600,13 +566,7 @@ func (j Run) Timed() bool {
 // validateTypes checks the options of a deployable quant space. Package evalworker checks that the
 // types exist.
 func (j Run) validateTypes() error {
-	var methods []string
-	for _, m := range quantMethods {
-		if j.Deployable == DeployableGGUF && m.gguf || j.Deployable != DeployableGGUF && m.tensors {
-			methods = append(methods, m.name)
-		}
-	}
-	if err := oneOf("quant-method", j.QuantMethod, methods...); err != nil {
+	if err := oneOf("quant-method", j.QuantMethod, j.Runtime().methods...); err != nil {
 		return err
 	}
 	if j.Group != 0 || len(j.Bits) > 0 {

@@ -108,6 +108,14 @@ func formOf(format string, rows, cols int) (parts []Part, build func(d [][]byte)
 			return []Part{codes, scales}, func(d [][]byte) (Matrix, error) { return packed(NewGrouped(rows, cols, l, d[0], d[1], nil)) }, nil
 		}
 		return []Part{codes, scales, zeros}, func(d [][]byte) (Matrix, error) { return packed(NewGrouped(rows, cols, l, d[0], d[1], d[2])) }, nil
+	case formatAffine:
+		l, ok := ParseAffineLayout(rest)
+		if !ok {
+			break
+		}
+		return []Part{codes, {Name: "scales", Type: l.Type()}, {Name: "biases", Type: l.Type()}}, func(d [][]byte) (Matrix, error) {
+			return packed(NewAffine(rows, cols, l, d[0], d[1], d[2]))
+		}, nil
 	case formatBlockFloat:
 		l, ok := parseLayout(rest)
 		if !ok || !l.Symmetric {

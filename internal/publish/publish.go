@@ -29,6 +29,7 @@ import (
 // Request is what a user asks of a collection. Its fields are the flags of the command publish.
 type Request struct {
 	Sizes, Out, Pattern, Split, Context string
+	Deployable                          string // gguf, which is the default, or mlx
 	BaseModel, Upload, MMProj           string
 	License, LicenseName, LicenseLink   string
 	LicenseFiles                        []string
@@ -106,6 +107,9 @@ func (p *publication) publish(ctx context.Context) (err error) {
 		return err
 	}
 	defer unlock()
+	if p.Deployable == jobs.DeployableMLX {
+		return p.publishMLX(ctx, folder)
+	}
 	if err := p.openFolder(folder); err != nil {
 		return err
 	}
@@ -148,6 +152,11 @@ func (p *publication) publish(ctx context.Context) (err error) {
 	if err := p.print(r); err != nil || r.Changed {
 		return err
 	}
+	return p.nothingNew()
+}
+
+// nothingNew returns the error of a call that had nothing to do.
+func (p *publication) nothingNew() error {
 	if p.offline != nil { // a script must not take a hub that is down for a model that is unchanged
 		return fmt.Errorf("whether %s has a newer commit is not known: %w", p.c.Base.Ref, p.offline)
 	}
@@ -204,12 +213,20 @@ func (p *publication) destination(ctx context.Context) (*hub.Destination, error)
 	if p.Upload == "" {
 		return nil, nil
 	}
-	repo, err := hub.ParseRepo(p.Upload)
-	if err != nil {
+	if _, err := hub.ParseRepo(p.Upload); err != nil {
 		return nil, fault.BadSetting("upload", "%w", err)
 	}
 	if err := p.checkCardEarly(ctx); err != nil {
 		return nil, err
+	}
+	return p.openRepository(ctx, p.Upload)
+}
+
+// openRepository opens a repository to upload to, owner/name, and creates it if necessary.
+func (p *publication) openRepository(ctx context.Context, name string) (*hub.Destination, error) {
+	repo, err := hub.ParseRepo(name)
+	if err != nil {
+		return nil, fault.BadSetting("upload", "%w", err)
 	}
 	visibility := ""
 	if p.Private || p.c.Private && !p.Public {
@@ -237,12 +254,11 @@ func (p *publication) destination(ctx context.Context) (*hub.Destination, error)
 	return to, nil
 }
 
-// send uploads the finished collection.
-func (p *publication) send(ctx context.Context, to *hub.Destination) (*hub.Uploaded, error) {
+// upload sends files as one commit.
+func (p *publication) upload(ctx context.Context, to *hub.Destination, files []hub.File, summary string) (*hub.Uploaded, error) {
 	const label = "upload"
 	bar := p.NewProgress()
-	summary := fmt.Sprintf("%s in %s", p.c.Base.Name, strings.Join(p.c.Sizes(), ", "))
-	res, err := to.Upload(ctx, p.c.Uploads(), summary, func(now hub.Progress) {
+	res, err := to.Upload(ctx, files, summary, func(now hub.Progress) {
 		bar.Report(label, "bytes", now.Done, now.Total, cmp.Or(now.Note, now.File))
 	})
 	if err == nil {
@@ -252,12 +268,26 @@ func (p *publication) send(ctx context.Context, to *hub.Destination) (*hub.Uploa
 	if err != nil {
 		return nil, fmt.Errorf("--upload: %w", err)
 	}
+	return &res, nil
+}
+
+// send uploads the finished collection.
+func (p *publication) send(ctx context.Context, to *hub.Destination) (*hub.Uploaded, error) {
+	res, err := p.upload(ctx, to, p.c.Uploads(), fmt.Sprintf("%s in %s", p.c.Base.Name, strings.Join(p.c.Sizes(), ", ")))
+	if err != nil {
+		return nil, err
+	}
 	names := p.c.Names()
 	left := slices.DeleteFunc(slices.Clone(to.Files), func(name string) bool { return !strings.HasSuffix(name, ".gguf") || slices.Contains(names, name) })
 	if len(left) > 0 {
 		p.Say("note    the repository also has %s, which the README does not list; publish removes nothing there", strings.Join(left, ", "))
 	}
-	return &res, nil
+	return res, nil
+}
+
+// fileRow returns the row of a file in the table at the end.
+func fileRow(name string, f collection.File) []string {
+	return []string{name, ui.Megabytes(f.Bytes), f.KLText(), fmt.Sprintf("%.1f %%", 100*f.SameTop), objective.Closeness(f.KL.Value)}
 }
 
 func (p *publication) print(r Result) error {
@@ -266,17 +296,22 @@ func (p *publication) print(r Result) error {
 	}
 	var rows [][]string
 	for _, f := range r.Files {
-		rows = append(rows, []string{f.Parts[0].Name, ui.Megabytes(f.Bytes), f.KLText(), fmt.Sprintf("%.1f %%", 100*f.SameTop), objective.Closeness(f.KL.Value)})
+		rows = append(rows, fileRow(f.Parts[0].Name, f))
 	}
 	ui.Table(p.Stdout, []string{"FILE", ">SIZE", ">KL", ">SAME TOP", ""}, rows)
 	p.Printf("\nreadme  %s\n", filepath.Join(p.Out, collection.ReadmeFile))
-	switch u := r.Upload; {
-	case u == nil:
+	if r.Upload == nil {
 		p.Printf("hub     nothing was uploaded; --upload %s does that\n", cmp.Or(r.Repo, "OWNER/"+r.Base.Name+"-GGUF"))
-	case u.Commit == "":
-		p.Printf("hub     %s (%s) has all of it already\n", u.URL, u.Visibility)
-	default:
-		p.Printf("hub     %s (%s), commit %.12s, %s sent\n", u.URL, u.Visibility, u.Commit, ui.Megabytes(u.Bytes))
+	} else {
+		p.printUpload(r.Upload)
 	}
 	return nil
+}
+
+func (p *publication) printUpload(u *hub.Uploaded) {
+	if u.Commit == "" {
+		p.Printf("hub     %s (%s) has all of it already\n", u.URL, u.Visibility)
+	} else {
+		p.Printf("hub     %s (%s), commit %.12s, %s sent\n", u.URL, u.Visibility, u.Commit, ui.Megabytes(u.Bytes))
+	}
 }

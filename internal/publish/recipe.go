@@ -56,7 +56,10 @@ func (p *publication) checkFlags() (err error) {
 	case p.MaxWindows < 1:
 		return fault.BadSetting("max-seqs", "%d, want at least 1 window", p.MaxWindows)
 	}
-	if p.gave("sizes") {
+	if err := p.checkRuntime(); err != nil {
+		return err
+	}
+	if p.gave("sizes") && p.wanted == nil {
 		if p.wanted, err = collection.ParseSizes(p.Sizes); err != nil {
 			return fault.BadSetting("sizes", "%w", err)
 		}
@@ -90,7 +93,7 @@ func (p *publication) checkFlags() (err error) {
 	if err != nil {
 		return err
 	}
-	job.Deployable = jobs.DeployableGGUF
+	job.Deployable = p.Deployable
 	job.SetNew(p.Resolver.FastByDefault())
 	if err := job.Validate(); err != nil {
 		return fault.AsUsage(err)
@@ -120,12 +123,9 @@ func (p *publication) search() string {
 	return strings.Join(words, " ")
 }
 
-// openFolder opens the collection, and gives it the part of the recipe that the flags decide.
-func (p *publication) openFolder(folder string) (err error) {
-	if p.c, err = collection.Open(folder); err != nil {
-		return fault.BadSetting("out", "%w", err)
-	}
-	c, ref, settings := p.c, hub.Find(p.value("model")), map[string]string{}
+// asked returns the model and the flags that the files depend on, without this machine's folders.
+func (p *publication) asked() (ref string, settings map[string]string) {
+	ref, settings = hub.Find(p.value("model")), map[string]string{}
 	if !hub.IsRef(ref) && ref != jobs.Builtin {
 		ref = withoutFolders(ref)
 	}
@@ -136,6 +136,16 @@ func (p *publication) openFolder(folder string) (err error) {
 			settings[name] = v
 		}
 	}
+	return ref, settings
+}
+
+// openFolder opens the collection, and gives it the part of the recipe that the flags decide.
+func (p *publication) openFolder(folder string) (err error) {
+	if p.c, err = collection.Open(folder); err != nil {
+		return fault.BadSetting("out", "%w", err)
+	}
+	c := p.c
+	ref, settings := p.asked()
 	if err := c.Conflict(ref, settings); err != nil && !p.Force {
 		return fault.AsUsage(err)
 	}
@@ -227,7 +237,7 @@ func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err e
 		if err := p.projector.Fits(ck.Config().Hidden); err != nil {
 			return nil, fault.BadSetting("mmproj", "%w", err)
 		}
-	} else if ck.Pictures() && !slices.ContainsFunc(c.Extras, func(e collection.Extra) bool { return e.Projector }) {
+	} else if ck.Pictures() && p.Deployable == jobs.DeployableGGUF && !slices.ContainsFunc(c.Extras, func(e collection.Extra) bool { return e.Projector }) {
 		p.Say("note    the files are for text only: --mmproj adds the model's part for pictures, which convert_hf_to_gguf.py --mmproj writes")
 	}
 	c.Base = base
@@ -290,11 +300,12 @@ func (p *publication) targets(ck *model.Checkpoint, sizes []string) (map[string]
 	for _, size := range sizes {
 		var bytes int64
 		var err error
-		if export.IsPreset(size) { // counted without the keys of a label, which llama-quantize's file has too
+		if export.PresetOf(size) != "" { // counted without the keys of a label, which llama-quantize's file has too
 			bytes, err = export.PresetBytes(ck, size)
 		} else {
-			bytes, err = jobs.ParseSize(size)
-			bytes = max(bytes-p.c.Label(size).Bytes(), 1)
+			if bytes, err = jobs.ParseSize(size); p.Deployable == jobs.DeployableGGUF {
+				bytes = max(bytes-p.c.Label(size).Bytes(), 1)
+			}
 		}
 		if err != nil {
 			return nil, fmt.Errorf("--sizes: %s: %w", size, err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -68,10 +67,8 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 	if len(batch) == 0 { // only the importance file is missing, which any run has
 		batch = c.Sizes()[:1]
 	}
-	asked := map[string]string{} // sizes as the run gets them
 	var room int64
 	for _, size := range batch {
-		asked[size] = fmt.Sprintf("%dB", targets[size])
 		if slices.Contains(missing, size) {
 			room += targets[size]
 		}
@@ -80,11 +77,7 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 		return fmt.Errorf("--out: %w", err)
 	}
 	p.sayOrigin()
-	folder, err := p.runSizes(ctx, asked)
-	if small := (*fault.SettingError)(nil); errors.Is(err, search.ErrUnreachable) && errors.As(err, &small) {
-		least := slices.MinFunc(batch, func(a, b string) int { return cmp.Compare(targets[a], targets[b]) })
-		return fault.BadSetting("sizes", "%s is too small for the types that a matrix may have: leave it out, or give smaller --types (%s)", least, ui.OneLine(small.Err))
-	}
+	folder, err := p.runSizes(ctx, batch, targets)
 	if err != nil {
 		return err
 	}
@@ -105,11 +98,10 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 		}
 	}
 	for _, size := range missing {
-		at := slices.IndexFunc(result.Files, func(f front.File) bool { return f.Size == asked[size] })
-		if at < 0 {
-			return fmt.Errorf("--sizes: the run in %s has no file of the size of %s: leave it out", folder, size)
-		}
-		if err := p.addSize(ctx, w, folder, job, size, result.Files[at]); err != nil {
+		err := p.addSize(ctx, w, folder, size, targets[size], func(f collection.File, file front.File, report payload.Reporter) error {
+			return c.Add(f, filepath.Join(folder, file.Path), copying(ctx, report, "write"))
+		})
+		if err != nil {
 			return fmt.Errorf("%s: %w", size, err)
 		}
 	}
@@ -122,11 +114,28 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 	return nil
 }
 
-// runSizes starts or resumes the run for some sizes, and returns its folder. asked has each size as
-// a run takes it.
-func (p *publication) runSizes(ctx context.Context, asked map[string]string) (folder string, err error) {
+// inBytes returns a size as a run takes it.
+func inBytes(bytes int64) string { return fmt.Sprintf("%dB", bytes) }
+
+// runSizes starts or resumes the run for a batch of sizes, and returns its folder.
+func (p *publication) runSizes(ctx context.Context, batch []string, targets map[string]int64) (folder string, err error) {
+	defer func() {
+		if small := (*fault.SettingError)(nil); errors.Is(err, search.ErrUnreachable) && errors.As(err, &small) {
+			least := slices.MinFunc(batch, func(a, b string) int { return cmp.Compare(targets[a], targets[b]) })
+			err = fault.BadSetting("sizes", "%s is too small for the types that a matrix may have: leave it out, or give smaller --types (%s)", least, ui.OneLine(small.Err))
+		}
+	}()
+	var asked []string
+	for _, size := range batch {
+		asked = append(asked, inBytes(targets[size]))
+	}
+	slices.Sort(asked)
 	quick := p.search() == ""
-	r := resolve.RunRequest{Request: p.recipe, Size: strings.Join(slices.Compact(slices.Sorted(maps.Values(asked))), ","), SizeKey: "sizes", Files: true, NoCheck: true}
+	r := resolve.RunRequest{Request: p.recipe, Size: strings.Join(slices.Compact(asked), ","), SizeKey: "sizes", Files: true, NoCheck: true}
+	if p.Deployable != jobs.DeployableGGUF {
+		r.Job.Deployable = p.Deployable
+		r.Give("deployable")
+	}
 	if r.Job.Model, r.Resume = p.model, true; quick {
 		r.Quick = &quick
 	} else if r.Job.Budget == 0 && r.Job.Time > 0 { // or a run that stopped at its first files would keep its small one
@@ -144,10 +153,23 @@ func (p *publication) runSizes(ctx context.Context, asked map[string]string) (fo
 	})
 }
 
-// addSize measures a file of a run on held-out text and adds it to the collection. The run has
-// checked that the file computes what its point does, so the point is scored, which needs no second
-// model.
-func (p *publication) addSize(ctx context.Context, w *evalworker.Workbench, folder string, job jobs.Run, size string, file front.File) error {
+// addSize measures a run's file for a size of so many bytes on held-out text, and gives it to add.
+// The run has checked that the file computes what its point does, so the point is scored, which
+// needs no second model.
+func (p *publication) addSize(ctx context.Context, w *evalworker.Workbench, folder, size string, bytes int64, add func(collection.File, front.File, payload.Reporter) error) error {
+	result, err := front.Read(folder)
+	if err != nil {
+		return err
+	}
+	job, err := jobs.ReadRun(folder)
+	if err != nil {
+		return err
+	}
+	at := slices.IndexFunc(result.Files, func(f front.File) bool { return f.Size == inBytes(bytes) })
+	if at < 0 {
+		return fmt.Errorf("the run in %s has no file of this size: leave it out of --sizes", folder)
+	}
+	file := result.Files[at]
 	in, err := score.OfRun(folder, file.ID, score.Input{MaxWindows: p.MaxWindows, Evaluator: job.Evaluator})
 	if err != nil {
 		return err
@@ -165,7 +187,7 @@ func (p *publication) addSize(ctx context.Context, w *evalworker.Workbench, fold
 			return errors.New("the evaluator has not compared it with the original")
 		}
 		f := collection.File{Size: size, Bits: res.Bits, KL: *res.KL, SameTop: res.PerToken.SameTop, Tokens: res.Tokens, Window: in.SeqLen, Search: p.search(), Folded: catalog.Folded(folder)}
-		return p.c.Add(f, filepath.Join(folder, file.Path), copying(ctx, report, "write"))
+		return add(f, file, report)
 	})
 }
 

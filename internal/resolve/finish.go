@@ -21,7 +21,7 @@ import (
 // [evalworker.Options.Check]. What it has to say is in its result.
 func (rs *Resolver) checkRun(ctx context.Context, in payload.CheckFilesInput, report payload.Reporter) (out payload.Checked, err error) {
 	job, err := jobs.ReadRun(in.Folder)
-	if err != nil || job.Deployable != jobs.DeployableGGUF {
+	if err != nil || !job.Runtime().Presets {
 		return out, err
 	}
 	f, err := front.Read(in.Folder)
@@ -32,8 +32,10 @@ func (rs *Resolver) checkRun(ctx context.Context, in payload.CheckFilesInput, re
 	rs = rs.Quiet()
 	defer rs.CloseModels()
 	rs.Stderr, rs.Watch = &said, func(step string, now payload.Progress) { report.Noted(step)(now) }
-	report(payload.Progress{Note: "speed"})
-	rs.timeFiles(ctx, in.Folder, job, f.Files)
+	if job.Deployable == jobs.DeployableGGUF {
+		report(payload.Progress{Note: "speed"})
+		rs.timeFiles(ctx, in.Folder, job, f.Files)
+	}
 	if in.Answers {
 		rs.checkAnswers(ctx, in.Folder, job, f.Files)
 	}
@@ -95,7 +97,7 @@ func (rs *Resolver) checkAnswers(ctx context.Context, folder string, job jobs.Ru
 		return
 	}
 	_, noLlama := library.Find(rs.LlamaFolder(), rs.Getenv)
-	if noLlama != nil && ck.Config().Parameters() > engineChecksUpTo || ck.FileBytes() > evaluator.MachineMemory()/4*3 {
+	if (noLlama != nil || job.Deployable != jobs.DeployableGGUF) && ck.Config().Parameters() > engineChecksUpTo || ck.FileBytes() > evaluator.MachineMemory()/4*3 {
 		rs.Say("note    a check of the answers would take long here, and is left to paretopress check")
 		return
 	}

@@ -79,15 +79,26 @@ func (r *RunRequest) setTarget() error {
 	return nil
 }
 
-// likePreset matches what is meant as the name of a preset.
-var likePreset = regexp.MustCompile(`^(UD-)?I?Q\d|^MXFP4`)
+// These match what is meant as the name of a preset.
+var (
+	likePreset    = regexp.MustCompile(`^(UD-)?I?Q\d|^MXFP4`)
+	likeMLXPreset = regexp.MustCompile(`BITS?$|^MIXED`)
+)
 
-// sizePresets replaces the names of llama.cpp's presets in --size by the sizes of their files.
+// sizePresets replaces the names of presets in --size by the sizes of their files.
 func (rs *Resolver) sizePresets(ctx context.Context, r *RunRequest) error {
 	sizes := strings.Split(r.Size, ",")
 	for i, size := range sizes {
 		name := strings.ToUpper(strings.TrimSpace(size))
-		if !export.IsPreset(name) {
+		if mlx := strings.ToLower(name); export.PresetOf(mlx) == "MLX" {
+			if name = mlx; !slices.Contains(r.given, "deployable") {
+				r.Job.Deployable = jobs.DeployableMLX
+				r.Give("deployable")
+			}
+		} else if !export.IsPreset(name) {
+			if likeMLXPreset.MatchString(name) {
+				return fault.BadSetting("size", "MLX has no preset %s; want one of %s, or a size like 4.5GB", mlx, strings.Join(export.MLXPresets, ", "))
+			}
 			if likePreset.MatchString(name) {
 				return fault.BadSetting("size", "llama.cpp has no preset %s; want one like Q4_K_M, or a size like 4.5GB", name)
 			}
@@ -148,7 +159,7 @@ func (rs *Resolver) presetBytes(ctx context.Context, r RunRequest, name string) 
 	if err != nil {
 		return 0, err
 	}
-	if sizes != nil { // it may have begun before files had sampling settings
+	if sizes != nil && export.IsPreset(name) { // it may have begun before files had sampling settings
 		if was, err := export.PresetBytes(ck.WithGeneration(model.Generation{}), name); err == nil && slices.Contains(sizes, ui.AtMost(was)) {
 			return was, nil
 		}

@@ -3,6 +3,7 @@ package resolve
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -11,6 +12,7 @@ import (
 	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
+	"github.com/paretopress/paretopress/space"
 )
 
 // SizeCheck is what a job and its model say before any work.
@@ -28,6 +30,9 @@ func CheckSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on 
 		}()
 	}
 	on.NoteKept(ck.Config(), searched, quantized(ck))
+	if kept := space.Undivided(searched, job); kept.Matrices > 0 {
+		on.Note("note    %d matrices, %s, stay in 16 bits, since no group of --types divides their rows", kept.Matrices, ui.Megabytes(kept.Bytes))
+	}
 	if c := ck.Config(); c.Listed() && job.Deployable == "" {
 		on.Note("note    no file of %s holds the levels of --space %s, so this run only measures them; --size makes a GGUF file", c.Family(), job.Space)
 	}
@@ -79,7 +84,7 @@ func (l *SizeCheck) fit(job jobs.Run, sizes []jobs.File, whole int64) {
 // left to the run.
 func (l *SizeCheck) fitMemory(job jobs.Run, ck *model.Checkpoint) {
 	memory, err := search.ParseSize(job.Memory)
-	if err != nil || job.Deployable == jobs.DeployableVLLM {
+	if err != nil || job.Deployable != jobs.DeployableGGUF {
 		return
 	}
 	whole, err := price.MemoryAt(ck, &jobs.Cache{Context: job.ContextTokens(ck.Config().MaxPositions), Keys: "f16", Values: "f16"})
@@ -112,12 +117,15 @@ func FitsAhead(job jobs.Run, c model.Config, bytes int64) (on SizeCheck) {
 	if job.Memory == "" { // which is shared out by what the weights say
 		on.fit(job, job.Files(), max(bytes, 2*c.Parameters()))
 	}
-	if job.Space != jobs.SpaceQuant || job.Deployable != jobs.DeployableGGUF {
+	if job.Space != jobs.SpaceQuant || !job.Runtime().Presets {
 		return on
 	}
 	bits := math.Inf(1) // of the smallest type
 	for _, t := range packed.GGMLTypes() {
 		bits = min(bits, bitsOfType(t))
+	}
+	if job.Deployable == jobs.DeployableMLX {
+		bits = bitsOf(packed.AffineLayout{Bits: slices.Min(packed.AffineBits), Group: slices.Max(packed.AffineGroups)}.Bytes(1, 256), 256)
 	}
 	flag := "--size"
 	if job.Memory != "" {

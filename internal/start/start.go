@@ -54,6 +54,9 @@ func (m Model) Server(runtime string) string {
 		add(m.Adapter == "", "transformers.pipeline(\"text-generation\", %q)", m.Path)
 		add(m.Adapter != "", "p = transformers.pipeline(\"text-generation\", %q); p.model.load_adapter(%q)", m.Path, m.Adapter)
 		add(true, " # in Python")
+	case jobs.DeployableMLX:
+		add(true, "mlx_lm.server --model %s", path)
+		add(flags != "", "%s", flags)
 	case jobs.DeployableVLLM:
 		add(true, "vllm serve %s", path)
 		add(m.Adapter != "", "--enable-lora --lora-modules %s", jobs.ShellWord(vllmAdapter+"="+m.Adapter))
@@ -77,6 +80,12 @@ func (m Model) All(runtime, modelfile string) Lines {
 	l := Lines{Commands: []string{m.Server(runtime)}}
 	if runtime == jobs.DeployableVLLM && m.Adapter != "" {
 		l.Notes = append(l.Notes, fmt.Sprintf("requests must ask for the model %q: under its own name vLLM serves the folder without the adapter", vllmAdapter))
+	}
+	if runtime == jobs.DeployableMLX {
+		l.Commands = append(l.Commands, "mlx_lm.chat --model "+jobs.ShellWord(m.Path))
+		if m.Cache != nil {
+			l.Notes = append(l.Notes, fmt.Sprintf("mlx-lm has no limit for the context: the planned memory holds up to %d tokens", m.Cache.Context))
+		}
 	}
 	if runtime != jobs.DeployableGGUF || m.Rotated {
 		return l

@@ -136,7 +136,7 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 	if unfit != "" {
 		pr.Printf("# stops   %s\n", unfit)
 	}
-	pr.Printf("# levels  %d of %d units\n", cost.Levels, cost.Units)
+	pr.Printf("# levels  %d for %d units\n", cost.Levels, cost.Units)
 	pr.Printf("# disk    %s\n", resolve.DiskText(cost.Forecast))
 	pr.sayRooms(p.Job, ck)
 	if p.Job.Budget < jobs.NoBudget { // otherwise --time ends it
@@ -184,7 +184,7 @@ func (pr *Printer) printRemarks(on resolve.SizeCheck) {
 // sayRooms prints what caches leave to the weights of a job with a budget of memory.
 func (pr *Printer) sayRooms(job jobs.Run, ck *model.Checkpoint) {
 	memory, err := search.ParseSize(job.Memory)
-	if job.Memory == "" || err != nil || job.Deployable == jobs.DeployableVLLM {
+	if job.Memory == "" || err != nil || job.Deployable != jobs.DeployableGGUF {
 		return
 	}
 	var rooms []string

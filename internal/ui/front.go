@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/report"
@@ -152,7 +153,7 @@ func (con *Console) PrintFront(f front.Front) {
 	}
 	for _, p := range f.Points {
 		if p.Refined != nil {
-			con.Printf("%s was %v; the baselines were not\n", p.ID, p.Refined)
+			con.Printf("%s was %v; baselines with other levels were not\n", p.ID, p.Refined)
 		}
 		if p.Baseline != "" && (choice == "" || !p.Answer) {
 			con.Printf("%s is the baseline %s: the search found nothing better of this size\n", p.ID, p.Baseline)
@@ -291,7 +292,7 @@ func (con *Console) printBaselines(f front.Front) {
 	con.Printf("\n")
 }
 
-// printPresets prints llama.cpp's presets, each with the point that takes its place: see
+// printPresets prints the runtime's presets, each with the point that takes its place: see
 // [front.Front.Against].
 func (con *Console) printPresets(f front.Front) {
 	head := []string{">SIZE", ">KL"}
@@ -302,11 +303,13 @@ func (con *Console) printPresets(f front.Front) {
 		return []string{Megabytes(m.Bytes), Small(m.HeldOut.KL.Value), Rate(m.Decode)}[:len(head)]
 	}
 	var rows [][]string
+	runtime := ""
 	for _, b := range f.Baselines {
 		names := b.Presets()
 		if b.HeldOut == nil || len(names) == 0 {
 			continue
 		}
+		runtime = export.PresetOf(names[0])
 		row := append([]string{strings.Join(names, ", ")}, cells(b.Compressed)...)
 		if p, by, ok := f.Against(b); ok {
 			row = slices.Concat(row, []string{p.ID}, cells(p.Compressed), []string{by})
@@ -321,8 +324,8 @@ func (con *Console) printPresets(f front.Front) {
 	if f.Target == "" { // else below the other baselines
 		con.Printf("\n")
 	}
-	Table(con.Stdout, slices.Concat([]string{"LLAMA.CPP PRESET"}, head, []string{"REPLACED BY"}, head, []string{">WHICH IS"}), rows)
-	con.Printf("These presets have llama.cpp's types with this run's rounding, which loses less than llama-quantize's.\n\n")
+	Table(con.Stdout, slices.Concat([]string{strings.ToUpper(runtime) + " PRESET"}, head, []string{"REPLACED BY"}, head, []string{">WHICH IS"}), rows)
+	con.Printf("These presets have %s's types with this run's rounding, which loses less than its own.\n\n", runtime)
 }
 
 // PrintRows prints the short form of a front in a status.
@@ -363,8 +366,11 @@ func (con *Console) PrintShares(f front.Front) {
 		weights, kl = best.HeldOut.KL.Value, ">KL"
 	}
 	server, buffers := "LLAMA-SERVER", "buffers "+Megabytes(m.ComputeBytes)
-	if m.Runtime == jobs.DeployableVLLM {
+	switch m.Runtime {
+	case jobs.DeployableVLLM:
 		server, buffers = "VLLM SERVE", "without vLLM's buffers"
+	case jobs.DeployableMLX:
+		server, buffers = "MLX_LM.SERVER", buffers+" by an estimate"
 	}
 	con.Printf("\nmemory  %s at %d tokens of context: weights at most %s, cache %s, %s\n", Megabytes(m.Memory), m.Context, Megabytes(m.WeightsBytes), Megabytes(m.CacheBytes), buffers)
 	con.Printf("        keys in %s and values in %s add %s to the KL, on a text of %d tokens\n", m.Keys, m.Values, Small(m.KL), m.Priced)

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// neonBlocks is [blockwise] for arm64. Four registers for each block would not leave enough of them,
-// so the body of a loop is written once for each quarter of a block.
+// neonBlocks is [blockwise] for arm64. Four registers for each block would not leave enough of
+// them, so the body of a loop is written once for each quarter of a block.
 type neonBlocks struct {
 	*neonFile
 	pointers int   // general registers in use

@@ -1,0 +1,50 @@
+package writer
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/paretopress/paretopress/export"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/model"
+)
+
+func (in Input) mlx() export.MLXOptions {
+	return export.MLXOptions{Dtype: strings.ToUpper(in.Dense), Simulated: in.Simulated}
+}
+
+// checkMLX is [Input.check] for a folder for MLX.
+func (in Input) checkMLX(x *Subject) error {
+	if x.adapter {
+		return fault.Job("writer: --format %s cannot hold the delta %s beside quantized levels: --simulated merges it into 16-bit weights", in.Format, x.Delta.Name)
+	}
+	planned, _, err := x.outline()
+	if err != nil {
+		return err
+	}
+	size, err := export.MLXPlan(x.Slot.Checkpoint, planned, in.mlx())
+	if err != nil {
+		return fault.Mark(fault.ErrJob, err)
+	}
+	return in.checkDiskSpace(size)
+}
+
+// writeMLX writes a candidate as a folder for MLX.
+func (in Input) writeMLX(path string, ck *model.Checkpoint, cand model.Variant, progress func(done, total int64) error) (exported, error) {
+	o := in.mlx()
+	o.Progress = progress
+	res, err := export.MLX(path, ck, cand, o)
+	if err != nil {
+		return exported{}, fault.Mark(fault.ErrJob, err)
+	}
+	return exported{
+		bytes: res.Bytes, format: "MLX folder in " + res.Dtype, units: res.Units(), rounded: res.Rounded, notes: res.Notes,
+		coarse: res.Dtype == "BF16" && slices.ContainsFunc(res.Rounded, func(name string) bool { return strings.HasSuffix(name, "norm.weight") }),
+	}, nil
+}
+
+// mlxUse returns the paragraph of a card that says how to run the folder.
+func (in Input) mlxUse() string {
+	return "It runs on Apple's machines, in LM Studio or after `pip install mlx-lm`: `mlx_lm.chat --model " + filepath.Base(in.Out) + "`."
+}
