@@ -48,7 +48,7 @@ func TestTeacher(t *testing.T) {
 		t.Errorf("with itself as the teacher: %+v, without: %+v", a, b)
 	}
 	wrong := runtest.NewFolder(t, changed, func(j *jobs.Run) { j.Teacher = jobs.Builtin })
-	if _, err := RunLocal(t.Context(), wrong, 0, Options{}, nil); err == nil || !strings.Contains(err.Error(), "--teacher: its head is") {
+	if _, err := RunLocal(t.Context(), wrong, 0, Options{}, nil); err == nil || !strings.Contains(err.Error(), "--teacher: the original's head is") {
 		t.Errorf("another model is accepted as a teacher: %v", err)
 	}
 	swapped := modeltest.Folder(t)

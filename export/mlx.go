@@ -89,7 +89,7 @@ func newMLXExport(ck *model.Checkpoint, o MLXOptions) (mlxExport, error) {
 		result: HFResult{Format: FormatMLX, Dtype: dtype},
 	}
 	if ck.Pictures() {
-		e.note(noPictures)
+		e.note("the model's part for pictures is left out: this folder is for text")
 	}
 	if c := e.config; c.LikeLlama() && c.SlidingWindow > 0 && c.SlidingWindow < c.MaxPositions {
 		e.note("mlx-lm ignores the sliding window of %d positions: results differ in longer texts", c.SlidingWindow)

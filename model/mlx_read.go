@@ -12,7 +12,7 @@ import (
 )
 
 // errMLX is the refusal of weights that MLX has quantized in a way that is not read.
-var errMLX = advise(fault.Unsupported("weights that MLX has quantized, without its affine mode of 16-bit scales in config.json"),
+var errMLX = advise(fault.Unsupported("weights that MLX has quantized in another mode than affine, such as mxfp4, or that config.json does not describe"),
 	"give the model that they were made from, or unpack them (mlx_lm.convert --hf-path FOLDER --dequantize --mlx-path unpacked)")
 
 // affine is a matrix, or a stack of them, that MLX has quantized.

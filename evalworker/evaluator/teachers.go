@@ -109,7 +109,7 @@ func canTeach(teacher, m *model.Checkpoint) error {
 	b, errB := m.Tokenizer()
 	padded := errA == nil && errB == nil && max(a.Vocab(), b.Vocab()) <= min(from.Vocab, to.Vocab)
 	if from.Vocab != to.Vocab && !padded || from.Hidden != to.Hidden {
-		return fault.Job("its head is %d x %d, and the model's %d x %d, so it is not the model's original", from.Vocab, from.Hidden, to.Vocab, to.Hidden)
+		return fault.Job("the original's head is %d x %d, and the other model's %d x %d: they are not versions of one model", from.Vocab, from.Hidden, to.Vocab, to.Hidden)
 	}
 	if errA != nil || errB != nil {
 		return nil // a model without a tokenizer can still score tokens

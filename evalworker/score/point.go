@@ -101,7 +101,10 @@ func (p *Point) describe(c *export.Card) {
 	}
 	add("this point, "+p.ID, p.Bytes, p.HeldOut)
 	add("dense", p.front.DenseBytes, p.front.Dense)
-	c.Notes = append(c.Notes, "The bytes in the table of held-out scores are as the search counts them, without the metadata of the files.")
+	if len(c.Scores) > 0 {
+		c.Notes = append(c.Notes, "The bytes in the table of held-out scores are as the search counts them, without the metadata of the files.")
+	}
+
 }
 
 // OfRun returns the input that scores a point of a run, named as [front.Front.Lookup] takes it, as

@@ -91,7 +91,7 @@ func (s *session) root() *cobra.Command {
 		Use:   "paretopress",
 		Short: "Find the best compressed versions of a language model, one for every size",
 		Long: `paretopress compresses language models. It finds out which parts of a model need how many bits, writes the best
-file for the size that you have, for llama.cpp, vLLM or transformers, and measures how close the result is to
+file for the size that you have, for llama.cpp, MLX, vLLM or transformers, and measures how close the result is to
 the original. Long searches survive Ctrl-C, crashes and power cuts.`,
 		Example: `  paretopress run                                # what it does, on the small model inside this program
   paretopress run --model model.gguf --size 90MB # the best file of that size for llama.cpp

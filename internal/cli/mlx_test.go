@@ -57,7 +57,7 @@ func TestRunMixtureForMLX(t *testing.T) {
 	source := modeltest.ConvertedFamilies()["qwen3_5_moe"].Folder(t)
 	r := call(t, dataEnv(t), "run", source, "--deployable", "mlx", "--bpw", "5", "--types", "8b-g32,3b-g32", "--text", proseFile(t), "--seq-len", "64", "--calibration-tokens", "512")
 	require.Zero(t, r.code, r.err)
-	require.Contains(t, r.out, "mlx_lm.chat")
+	require.Contains(t, r.out, "mlx_lm.generate")
 }
 
 func TestPublishForMLX(t *testing.T) {
@@ -80,7 +80,15 @@ func TestPublishForMLX(t *testing.T) {
 	do(2, "--seed", "3")
 	do(2, "--upload", "me/name")
 
-	require.NoError(t, os.RemoveAll(r.Folders[1].Path))
+	do(2, "--license", "apache-2.0")
+	require.Contains(t, call(t, env, "publish", "--stale", out).err, "folders for MLX")
+
+	// Nothing is uploaded of a folder that was changed, and one that lacks a file is made again.
+	config := filepath.Join(r.Folders[1].Path, "config.json")
+	require.NoError(t, os.WriteFile(config, []byte("{}"), 0o644))
+	do(1, "--upload", "me")
+	require.Empty(t, server.Files("me/tiny-MLX-24kB"))
+	require.NoError(t, os.Remove(config))
 	require.Equal(t, []string{"32kB"}, do(0, "--upload", "me").Made)
 	files := server.Files("me/tiny-MLX-24kB")
 	require.Equal(t, "MIT", files["LICENSE"])
@@ -91,4 +99,7 @@ func TestPublishForMLX(t *testing.T) {
 	}
 	require.NotContains(t, files["README.md"], out)
 	do(4, "--upload", "me")
+
+	require.NoError(t, os.WriteFile(command[7], modeltest.Prose(64*40), 0o644))
+	require.Len(t, do(0).Made, 2, "after the text has changed")
 }

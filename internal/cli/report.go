@@ -49,8 +49,8 @@ the levels of every part, what these cost, the search, and the commands that rep
 writes one for itself when it ends. Report first measures the baselines for which a run had no time, and front
 then shows them too. --svg and --png write the first plot alone, and --csv a table of all evaluations.
 
-Other GGUF files of the same model, here or on the hub (hf:owner/name/file.gguf), are measured as the first
-run measures its own, and drawn with their names.`,
+Other GGUF files or folders of the same model, here or on the hub (hf:owner/name/file.gguf), are measured as
+the first run measures its own, and drawn with their names.`,
 		Example: `  paretopress report my-run
   paretopress report my-run theirs-Q4_K_M.gguf hf:owner/name-GGUF/name-IQ4_XS.gguf
   paretopress report run-a run-b --out compared.html

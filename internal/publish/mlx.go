@@ -1,11 +1,11 @@
 package publish
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -32,18 +32,10 @@ import (
 // DefaultMLXSizes are the sizes for MLX that most models of the hub have.
 const DefaultMLXSizes = "3bit,4bit,6bit"
 
-// mlxRecord is the content of paretopress.json in a folder for MLX.
-type mlxRecord struct {
-	Base     collection.Base   `json:"base"`
-	Origin   export.Origin     `json:"origin"`
-	Settings map[string]string `json:"settings,omitempty"`
-	collection.File
-}
-
 // MLXFolder is one size in an [MLXResult].
 type MLXFolder struct {
 	Path string `json:"path"`
-	collection.File
+	MLXSize
 	Upload *hub.Uploaded `json:"upload,omitempty"`
 }
 
@@ -93,8 +85,19 @@ func (p *publication) publishMLX(ctx context.Context, folder string) error {
 	p.c = &collection.Collection{Folder: folder} // for what it knows of the base; it is never saved
 	p.c.Base.Ref, p.c.Settings = p.asked()
 	p.c.Given = collection.Given{BaseModel: p.BaseModel, License: p.License, LicenseName: p.LicenseName, LicenseLink: p.LicenseLink}
+	for _, flag := range [][2]string{{"base-model", p.BaseModel}, {"license", p.License}, {"license-name", p.LicenseName}, {"license-link", p.LicenseLink}} {
+		if flag[1] != "" { // so that forgetting one is noticed
+			p.c.Settings[flag[0]] = flag[1]
+		}
+	}
+	if err := p.c.CheckRoom(0); err != nil {
+		return fault.BadSetting("out", "%w", err)
+	}
 	ck, err := p.openBase(ctx)
 	if err != nil {
+		return err
+	}
+	if p.c.Texts, err = p.mlxInputs(); err != nil {
 		return err
 	}
 	targets, err := p.targets(ck, p.wanted)
@@ -119,15 +122,15 @@ func (p *publication) publishMLX(ctx context.Context, folder string) error {
 		}
 	}
 	for _, size := range p.wanted {
-		f, err := p.finishMLX(ctx, size)
+		f, changed, err := p.finishMLX(ctx, size)
 		if err != nil {
 			return p.sayAgain(ctx, err)
 		}
-		r.Folders = append(r.Folders, f)
+		r.Folders, r.Changed = append(r.Folders, f), r.Changed || changed
 	}
 	for i, to := range destinations {
 		f := &r.Folders[i]
-		if f.Upload, err = p.sendFolder(ctx, to, f.Path); err != nil {
+		if f.Upload, err = p.sendFolder(ctx, to, *f); err != nil {
 			return p.sayAgain(ctx, err)
 		}
 		r.Changed = r.Changed || f.Upload.Commit != ""
@@ -141,34 +144,6 @@ func (p *publication) publishMLX(ctx context.Context, folder string) error {
 // mlxPath returns the folder of a size, whose name is also its repository's.
 func (p *publication) mlxPath(size string) string {
 	return filepath.Join(p.c.Folder, p.c.Base.Name+"-MLX-"+size)
-}
-
-func (p *publication) readRecord(size string) (r mlxRecord, err error) {
-	err = durable.ReadJSON(filepath.Join(p.mlxPath(size), collection.ManifestFile), &r)
-	return r, err
-}
-
-func (p *publication) writeRecord(f collection.File) error {
-	return durable.Write(filepath.Join(p.mlxPath(f.Size), collection.ManifestFile), durable.EncodeJSON(mlxRecord{p.c.Base, p.c.Origin, p.c.Settings, f}))
-}
-
-// hasMLX reports whether the folder of a size is up to date. Other settings are an error without
-// --force, since a flag may have been forgotten.
-func (p *publication) hasMLX(size string) (bool, error) {
-	was, err := p.readRecord(size)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	before := collection.Manifest{Recipe: collection.Recipe{Base: was.Base, Settings: was.Settings}, Files: []collection.File{was.File}}
-	if err := before.Conflict(p.c.Base.Ref, p.c.Settings); err != nil && !p.Force {
-		return false, fault.AsUsage(err)
-	}
-	weights, _ := filepath.Glob(filepath.Join(p.mlxPath(size), "*.safetensors")) // a name with brackets finds none
-	return len(weights) > 0 && was.Base == p.c.Base && maps.Equal(was.Settings, p.c.Settings) && (p.search() == "" || p.search() == was.Search) &&
-		slices.Equal(was.Origin.FrontMatter(), p.c.Origin.FrontMatter()), nil
 }
 
 // makeMLX makes the missing sizes. The run is for all wanted sizes, so that the same command
@@ -188,13 +163,16 @@ func (p *publication) makeMLX(ctx context.Context, missing []string, targets map
 			if export.PresetOf(size) != "" {
 				note = fmt.Sprintf("**It has the size of mlx-lm's %s folder, but its own bits for each matrix.** %s", size, note)
 			}
-			res, err := w.Export(ctx, evalworker.ExportInput{Folder: run, Point: file.ID, Format: export.FormatMLX, Out: p.mlxPath(size), Force: true,
+			_, err := w.Export(ctx, evalworker.ExportInput{Folder: run, Point: file.ID, Format: export.FormatMLX, Out: p.mlxPath(size), Force: true,
 				MaxWindows: 1, Command: p.mlxCommand(size), Origin: &p.c.Origin, Note: note}, report)
 			if err != nil {
 				return err
 			}
-			f.Bytes = res.Bytes
-			return errors.Join(p.writeRecord(f), os.RemoveAll(filepath.Join(run, file.Path))) // which the run can write again
+			made := MLXSize{Size: size, Bytes: f.Bytes, KL: f.KL, SameTop: f.SameTop, Tokens: f.Tokens, Search: f.Search}
+			if made.Files, err = exportedTo(p.mlxPath(size)); err != nil {
+				return err
+			}
+			return errors.Join(p.writeRecord(made), os.RemoveAll(filepath.Join(run, file.Path))) // which the run can write again
 		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", size, err)
@@ -214,24 +192,26 @@ func (p *publication) mlxCommand(size string) string {
 
 // finishMLX gives the folder of a size the user's licence files, and checks its answers if --check
 // asks for it.
-func (p *publication) finishMLX(ctx context.Context, size string) (MLXFolder, error) {
+func (p *publication) finishMLX(ctx context.Context, size string) (f MLXFolder, changed bool, err error) {
 	record, err := p.readRecord(size)
-	f := MLXFolder{Path: p.mlxPath(size), File: record.File}
+	f = MLXFolder{Path: p.mlxPath(size), MLXSize: record.MLXSize}
 	for name, data := range p.licenseTexts {
-		err = cmp.Or(err, durable.Write(filepath.Join(f.Path, name), data))
+		if old, _ := os.ReadFile(filepath.Join(f.Path, name)); !bytes.Equal(old, data) { // or there is none
+			changed, err = true, cmp.Or(err, durable.Write(filepath.Join(f.Path, name), data))
+		}
 	}
 	if err != nil || !p.Check || f.Answers != "" {
-		return f, err
+		return f, changed, err
 	}
 	r, err := p.Resolver.CheckFiles(ctx, []string{f.Path}, resolve.CheckOptions{Teacher: p.model, Context: resolve.LongContext})
 	if err != nil {
-		return f, fmt.Errorf("--check: %w", err)
+		return f, changed, fmt.Errorf("--check: %w", err)
 	}
 	if !r.Passed {
-		return f, fmt.Errorf("--check: %s %s; paretopress check shows the prompts. Leave its size out, or publish it without --check", f.Path, r.Files[0].Verdict)
+		return f, changed, fmt.Errorf("--check: %s %s; paretopress check shows the prompts. Leave its size out, or publish it without --check", f.Path, r.Files[0].Verdict)
 	}
 	f.Answers = r.Files[0].Summary()
-	return f, p.writeRecord(f.File)
+	return f, true, p.writeRecord(f.MLXSize)
 }
 
 // mlxDestinations opens the repository of each wanted size; none without --upload.
@@ -251,16 +231,12 @@ func (p *publication) mlxDestinations(ctx context.Context) (all []*hub.Destinati
 }
 
 // sendFolder uploads what an export and publish have written into a folder.
-func (p *publication) sendFolder(ctx context.Context, to *hub.Destination, folder string) (*hub.Uploaded, error) {
-	names, err := durable.Installed(folder)
-	if err != nil {
-		return nil, err
-	}
-	names = slices.Concat(names, []string{collection.ManifestFile, collection.ReadmeFile}, slices.Collect(maps.Keys(p.licenseTexts)))
+func (p *publication) sendFolder(ctx context.Context, to *hub.Destination, f MLXFolder) (*hub.Uploaded, error) {
+	folder, names := f.Path, slices.Concat(f.Files, []string{collection.ManifestFile}, slices.Collect(maps.Keys(p.licenseTexts)))
 	slices.Sort(names)
 	var files []hub.File
 	for _, name := range slices.Compact(names) {
-		files = append(files, hub.File{Name: filepath.ToSlash(name), Path: filepath.Join(folder, name)})
+		files = append(files, hub.File{Name: name, Path: filepath.Join(folder, filepath.FromSlash(name))})
 	}
 	return p.upload(ctx, to, files, filepath.Base(folder))
 }
@@ -271,11 +247,14 @@ func (p *publication) printMLX(r MLXResult) error {
 	}
 	var rows [][]string
 	for _, f := range r.Folders {
-		rows = append(rows, fileRow(filepath.Join(p.Out, filepath.Base(f.Path)), f.File))
+		rows = append(rows, fileRow(filepath.Join(p.Out, filepath.Base(f.Path)), collection.File{Bytes: f.Bytes, KL: f.KL, SameTop: f.SameTop}))
 	}
 	ui.Table(p.Stdout, []string{"FOLDER", ">SIZE", ">KL", ">SAME TOP", ""}, rows)
 	p.Printf("\n")
 	for _, f := range r.Folders {
+		if f.Answers != "" {
+			p.Printf("check   %s: %s\n", f.Size, f.Answers)
+		}
 		if f.Upload != nil {
 			p.printUpload(f.Upload)
 		}
@@ -283,6 +262,6 @@ func (p *publication) printMLX(r MLXResult) error {
 	if p.Upload == "" {
 		p.Printf("hub     nothing was uploaded; --upload OWNER makes each folder a repository\n")
 	}
-	p.Printf("start   mlx_lm.chat --model %s\n", jobs.ShellWord(rows[len(rows)-1][0]))
+	p.Printf("start   mlx_lm.server --model %s\n", jobs.ShellWord(rows[len(rows)-1][0]))
 	return nil
 }

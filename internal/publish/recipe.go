@@ -61,7 +61,7 @@ func (p *publication) checkFlags() (err error) {
 	}
 	if p.gave("sizes") && p.wanted == nil {
 		if p.wanted, err = collection.ParseSizes(p.Sizes); err != nil {
-			return fault.BadSetting("sizes", "%w", err)
+			return fault.BadSetting("sizes", "%w; 4bit and the like need --deployable mlx", err)
 		}
 	}
 	if err := collection.Pattern(p.Pattern).Check(); err != nil && p.gave("pattern") {
@@ -141,6 +141,9 @@ func (p *publication) asked() (ref string, settings map[string]string) {
 
 // openFolder opens the collection, and gives it the part of the recipe that the flags decide.
 func (p *publication) openFolder(folder string) (err error) {
+	if holdsMLX(folder) {
+		return fault.BadSetting("out", "%s: %w", p.Out, errMLXFolder)
+	}
 	if p.c, err = collection.Open(folder); err != nil {
 		return fault.BadSetting("out", "%w", err)
 	}

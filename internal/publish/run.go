@@ -122,7 +122,7 @@ func (p *publication) runSizes(ctx context.Context, batch []string, targets map[
 	defer func() {
 		if small := (*fault.SettingError)(nil); errors.Is(err, search.ErrUnreachable) && errors.As(err, &small) {
 			least := slices.MinFunc(batch, func(a, b string) int { return cmp.Compare(targets[a], targets[b]) })
-			err = fault.BadSetting("sizes", "%s is too small for the types that a matrix may have: leave it out, or give smaller --types (%s)", least, ui.OneLine(small.Err))
+			err = fault.BadSetting("sizes", "%s is too small for the types that a matrix may have: leave it out, or allow smaller --types if there are any (%s)", least, ui.OneLine(small.Err))
 		}
 	}()
 	var asked []string
@@ -170,6 +170,10 @@ func (p *publication) addSize(ctx context.Context, w *evalworker.Workbench, fold
 		return fmt.Errorf("the run in %s has no file of this size: leave it out of --sizes", folder)
 	}
 	file := result.Files[at]
+	point, err := result.Lookup(file.ID)
+	if err != nil {
+		return err
+	}
 	in, err := score.OfRun(folder, file.ID, score.Input{MaxWindows: p.MaxWindows, Evaluator: job.Evaluator})
 	if err != nil {
 		return err
@@ -186,7 +190,7 @@ func (p *publication) addSize(ctx context.Context, w *evalworker.Workbench, fold
 		if res.KL == nil || res.PerToken == nil {
 			return errors.New("the evaluator has not compared it with the original")
 		}
-		f := collection.File{Size: size, Bits: res.Bits, KL: *res.KL, SameTop: res.PerToken.SameTop, Tokens: res.Tokens, Window: in.SeqLen, Search: p.search(), Folded: catalog.Folded(folder)}
+		f := collection.File{Size: size, Bytes: point.Bytes, Bits: res.Bits, KL: *res.KL, SameTop: res.PerToken.SameTop, Tokens: res.Tokens, Window: in.SeqLen, Search: p.search(), Folded: catalog.Folded(folder)}
 		return add(f, file, report)
 	})
 }

@@ -55,6 +55,9 @@ func collectionsIn(cat *catalog.Catalog, folders []string) (entries []collection
 		return registry(cat).List()
 	}
 	for _, folder := range folders {
+		if holdsMLX(folder) {
+			return nil, fault.BadSetting("stale", "%s: %w", folder, errMLXFolder)
+		}
 		if _, err := collection.ReadManifest(folder); errors.Is(err, fs.ErrNotExist) {
 			return nil, fault.BadSetting("stale", "%s has no %s: give folders that publish wrote", folder, collection.ManifestFile)
 		}

@@ -96,7 +96,7 @@ func (rs *Resolver) sizePresets(ctx context.Context, r *RunRequest) error {
 				r.Give("deployable")
 			}
 		} else if !export.IsPreset(name) {
-			if likeMLXPreset.MatchString(name) {
+			if likeMLXPreset.MatchString(name) || likePreset.MatchString(name) && r.Job.Deployable == jobs.DeployableMLX {
 				return fault.BadSetting("size", "MLX has no preset %s; want one of %s, or a size like 4.5GB", mlx, strings.Join(export.MLXPresets, ", "))
 			}
 			if likePreset.MatchString(name) {

@@ -82,7 +82,7 @@ func (m Model) All(runtime, modelfile string) Lines {
 		l.Notes = append(l.Notes, fmt.Sprintf("requests must ask for the model %q: under its own name vLLM serves the folder without the adapter", vllmAdapter))
 	}
 	if runtime == jobs.DeployableMLX {
-		l.Commands = append(l.Commands, "mlx_lm.chat --model "+jobs.ShellWord(m.Path))
+		l.Commands = append(l.Commands, "mlx_lm.generate --prompt Hello --model "+jobs.ShellWord(m.Path)) // mlx_lm.chat needs a chat template
 		if m.Cache != nil {
 			l.Notes = append(l.Notes, fmt.Sprintf("mlx-lm has no limit for the context: the planned memory holds up to %d tokens", m.Cache.Context))
 		}
