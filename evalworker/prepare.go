@@ -56,7 +56,10 @@ func (w *Workbench) Prepare(ctx context.Context, in payload.PrepareInput, report
 		return out, err
 	}
 	out.Picks = r.Job.Method == jobs.MethodGuided
-	if out.Step, err = rundir.LastStep(in.Folder); err != nil {
+	if out.Step, err = rundir.LastStep(in.Folder); err == nil && out.Step < 0 { // a later budget does not change the plan
+		err = r.NotePlan()
+	}
+	if err != nil {
 		return out, err
 	}
 	out.ModelDigest, out.Blocks, out.Model, out.DenseBytes = p.Model, ck.Config().Layers, ck.Config().Summary(job.ModelName()), p.DenseBytes

@@ -52,8 +52,9 @@ type individual struct {
 }
 
 const (
-	nsga2Generations = 20 // that the population and its windows are sized for
-	nsga2Most        = 64 // candidates of a population
+	nsga2Generations = 20      // that the population and its windows are sized for
+	nsga2Most        = 64      // candidates of a population
+	nsga2Limit       = 1 << 12 // of a population that a job asks for
 	nsga2Least       = 8
 	nsga2Crossover   = 0.9 // probability, as published
 )
@@ -67,6 +68,11 @@ func newNSGA2(method string, job Job) (*nsga2, error) {
 		Method: method, Space: job.Space.Digest(), SeqLen: job.SeqLen, Windows: job.Windows, RNG: newGenerator(job.Seed, 7),
 		Size: int(min(max(evaluations/nsga2Generations, nsga2Least), nsga2Most)) / 2 * 2,
 	}}
+	if size := job.Settings.Population; size != 0 {
+		if n.Size = size; size < 4 || size > nsga2Limit || size%2 != 0 {
+			return nil, fmt.Errorf("search: a population of %d, want an even number from 4 to %d", size, nsga2Limit)
+		}
+	}
 	windows := evaluations / nsga2Generations / int64(n.Size)
 	n.Minibatch = n.RNG.minibatch(int(min(max(windows, 1), 16)), job.Windows)
 	add := func(c Candidate) {
@@ -289,7 +295,7 @@ func restoreNSGA2(space *Space, state []byte) (Optimizer, error) {
 		return nil, err
 	}
 	switch {
-	case n.Size < 1 || n.Size > nsga2Most:
+	case n.Size < 1 || n.Size > nsga2Limit:
 		return nil, fmt.Errorf("search: state has numbers out of range")
 	case len(n.Population) == 0 && len(n.First) == 0 && n.Round == nil:
 		return nil, fmt.Errorf("search: state has no population")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 
 	"github.com/paretopress/paretopress/objective"
@@ -103,6 +104,8 @@ type Job struct {
 	// Schedule, if not nil, replaces the schedule of [ScheduleFor]. Budget must then be 0 or enough
 	// for the first generation.
 	Schedule *Schedule
+	// Settings change the one schedule or the other, or the population.
+	Settings Settings
 }
 
 // maxText is the maximum number of tokens in a window and of windows in a split.
@@ -179,11 +182,7 @@ func New(method string, job Job) (Optimizer, error) {
 // schedule returns the job's schedule, or the one for its budget.
 func (j Job) schedule() (Schedule, error) {
 	if j.Schedule != nil {
-		schedule := j.Schedule.clamp(j.Windows)
-		if err := schedule.afford(j.Budget, j.SeqLen); j.Budget > 0 && err != nil {
-			return schedule, err
-		}
-		return schedule, schedule.Validate()
+		return j.withSettings(*j.Schedule)
 	}
 	schedule, err := ScheduleFor(j.Space.Kind, j.Budget, j.SeqLen, j.Windows)
 	if err != nil {
@@ -199,7 +198,23 @@ func (j Job) schedule() (Schedule, error) {
 		quarter := j.Budget / int64(j.SeqLen) / 4 / int64(first.Windows)
 		first.Keep = max(first.Keep, int(min(quarter, 8*int64(first.Keep))))
 	}
-	return schedule, schedule.Validate()
+	if reflect.ValueOf(j.Settings).IsZero() { // more random starts need not fit the budget
+		return schedule, schedule.Validate()
+	}
+	return j.withSettings(schedule)
+}
+
+// withSettings returns a schedule with the job's settings, on the windows that the job has.
+func (j Job) withSettings(s Schedule) (Schedule, error) {
+	s, err := j.Settings.apply(s, j.SeqLen)
+	if err != nil {
+		return s, err
+	}
+	s = s.clamp(j.Windows)
+	if err := s.afford(j.Budget, j.SeqLen); j.Budget > 0 && err != nil {
+		return s, err
+	}
+	return s, s.Validate()
 }
 
 // Restore returns a search with a state from [Optimizer.State], on the same space and with the same

@@ -47,6 +47,7 @@ func CheckOn(ck *model.Checkpoint, job jobs.Run) (*search.Space, error) {
 type Searched struct {
 	*search.Space
 	Target search.Target
+	Plan   *search.Plan // nil unless the search is evolutionary
 }
 
 // Search is [CheckOn] with the target too, so that a forecast need not build the space again.
@@ -102,7 +103,10 @@ func Search(ck *model.Checkpoint, job jobs.Run) (out Searched, err error) {
 	if err = r.CheckSearch(); err == nil {
 		err = checkSpeed(r, ck.Config())
 	}
-	return Searched{s, target}, fault.Mark(fault.ErrJob, err)
+	if out = (Searched{Space: s, Target: target}); err == nil {
+		out.Plan, err = r.Plan()
+	}
+	return out, fault.Mark(fault.ErrJob, err)
 }
 
 // CheckTemplate returns the error with which a model's chat template fails on the conversations of

@@ -248,6 +248,9 @@ func dependencies(r *rundir.Run) [][2]string {
 			list = append(list, x)
 		}
 	}
+	if plan := new(search.Plan); durable.ReadJSON(filepath.Join(r.Folder, jobdir.Schedule), plan) == nil { // only evolutionary searches have one
+		list = append(list, [2]string{"search", plan.String()})
+	}
 	if p.Bank != nil {
 		list = append(list, [2]string{"operators", p.Bank.Operators})
 	}

@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"path/filepath"
 
 	"github.com/paretopress/paretopress/evalworker/corpus"
+	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/search"
 )
@@ -22,7 +25,7 @@ func (r *Run) SearchJob() search.Job {
 	}
 	job := search.Job{
 		Space: r.Space, Table: r.Costs, Target: target, Sizes: r.Sizes(), Seed: r.Job.Seed, Budget: r.Job.Budget,
-		SeqLen: r.Prepared.SeqLen, Windows: len(r.Prepared.Search),
+		SeqLen: r.Prepared.SeqLen, Windows: len(r.Prepared.Search), Settings: r.Job.Evolution(),
 	}
 	if r.Clock != nil {
 		job.Pace = r.pace(target)
@@ -65,6 +68,19 @@ func (r *Run) CheckSearch() error {
 	}
 	_, err := search.New(r.Job.Method, r.SearchJob())
 	return err
+}
+
+// Plan returns what the search will do if it begins with the job as it is; nil unless it is
+// evolutionary.
+func (r *Run) Plan() (*search.Plan, error) { return search.PlanOf(r.Job.Method, r.SearchJob()) }
+
+// NotePlan writes the plan of a search that has not begun into the run folder.
+func (r *Run) NotePlan() error {
+	p, err := r.Plan()
+	if p == nil {
+		return err
+	}
+	return durable.Write(filepath.Join(r.Folder, jobdir.Schedule), durable.EncodeJSON(p))
 }
 
 // OptimizerAfter returns the optimiser that has been told the scores of a step, and the step; below

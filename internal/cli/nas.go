@@ -75,6 +75,8 @@ func subnetsFlags(f *pflag.FlagSet, j *jobs.Subnets) {
 	f.Float64Var(&j.Smallest, "smallest", j.Smallest, "as finetune --smallest (default 0.5)")
 	fractions(f, "smallest")
 	f.StringVar(&j.Method, "method", j.Method, "as finetune --method (default full)")
+	f.StringVar(&j.Search, "search", j.Search, "as run --method, for the search over the trained subnetworks: guided, or LLaMA-NAS's linas or nsga2 (default guided)")
+	f.IntVar(&j.Population, "population", j.Population, "as run --population, for that search")
 	f.IntVar(&j.Steps, "steps", j.Steps, "steps of the training of all subnetworks, and of the further training of one (default 70; builtin 20)")
 	tokensVar(f, &j.Budget, "budget", "tokens to evaluate candidates on in each search (default 524288; builtin 131072)")
 	f.StringVar(&j.Size, "size", j.Size, "largest size, in 16 bits, of the subnetwork that is trained further and quantized, such as 180MB (default: 70 % of the model's)")
@@ -88,7 +90,7 @@ func subnetsFlags(f *pflag.FlagSet, j *jobs.Subnets) {
 	f.StringVar(&j.Name, "name", j.Name, "name of the job (default: the model)")
 }
 
-// nas starts or resumes a search for subnetworks and prints its fronts.
+// nas starts or resumes a search for subnetworks and prints its results.
 func (s *session) nas(ctx context.Context, r resolve.Request[jobs.Subnets], on launch.Ports) error {
 	p, err := s.resolver.PlanSubnets(ctx, r)
 	if err != nil {
@@ -101,7 +103,7 @@ func (s *session) nas(ctx context.Context, r resolve.Request[jobs.Subnets], on l
 		if left, err := catalog.StepLeft(p.Folder, p.Job); err != nil {
 			return err
 		} else if left == "" {
-			s.Say("this job was done before; its fronts are below (--seed N searches again)")
+			s.Say("this job was done before; its results are below (--seed N searches again)")
 			return s.printer.PrintSubnets(p, nil, 0)
 		}
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -31,10 +32,17 @@ func TestNAS(t *testing.T) {
 		t.Errorf("result %v", o)
 	}
 	r := call(t, env, args...)
-	for _, want := range []string{"search: ", "-healed", "DECODE", " t/s ", "quantized: ", "export " + out + "/quantized best"} {
+	for _, want := range []string{"subnet  ", "rounded ", filepath.Join(out, "search", "report.html"), "export " + out + "/quantized best"} {
 		if r.code != 0 || !strings.Contains(r.err, "done before") || !strings.Contains(r.out, want) {
 			t.Errorf("again: code %d, no %q in %s%s", r.code, want, r.err, r.out)
 		}
+	}
+	if originals := regexp.MustCompile(`the original's \S+`).FindAllString(r.out, -1); len(originals) != 2 || originals[0] != originals[1] {
+		t.Errorf("both models must be compared with one original: %s", r.out)
+	}
+	table := call(t, env, "front", filepath.Join(out, "search")).out
+	for _, want := range []string{"-healed", "DECODE", " t/s "} {
+		require.Contains(t, table, want)
 	}
 	last, whole := call(t, env, "front", filepath.Join(out, "quantized"), "--json"), call(t, env, "front", out, "--json")
 	if whole.code != 0 || !strings.Contains(whole.err, "the step quantized") || whole.out != last.out {

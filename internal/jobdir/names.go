@@ -50,6 +50,7 @@ const (
 	Tokens      = "tokens"            // windows of each part of the text, 32-bit little-endian
 	Memory      = "memory.json"       // how --memory is split between weights and cache
 	Costs       = "costs.json"        // prices of the levels
+	Schedule    = "schedule.json"     // what an evolutionary search does
 	Speed       = "speed.json"        // measured times of the levels, if time is an objective
 	Bank        = "bank"              // the levels, if the job names no folder for banks
 	First       = "first.json"        // the mixes that the prices pick
@@ -146,6 +147,7 @@ var table = []entry{
 	{name: First, in: Run},
 	{name: Bank, in: Run, traits: Local, files: byDigest + `|[0-9]{6}|manifest\.json|lock`},
 	{name: Speed, in: Run},
+	{name: Schedule, in: Run},
 	{name: Costs, in: Run},
 	{name: Memory, in: Run, traits: Travels},
 	{name: Overflows, in: Run, traits: Travels},

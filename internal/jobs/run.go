@@ -140,6 +140,14 @@ type Run struct {
 	// Schedule is the schedule of evopress: scaled (to the budget) or published (in the paper, for
 	// accelerators).
 	Schedule string `json:"schedule,omitempty" yaml:"schedule,omitempty"`
+	// Generations, Offspring, Survivors, StageTokens and Mutations replace numbers of that
+	// schedule, and Population is the size of nsga2's and linas's; see [search.Settings].
+	Generations int   `json:"generations,omitempty" yaml:"generations,omitempty"`
+	Offspring   int   `json:"offspring,omitempty" yaml:"offspring,omitempty"`
+	Survivors   []int `json:"survivors,omitempty" yaml:"survivors,omitempty,flow"`
+	StageTokens []int `json:"stage-tokens,omitempty" yaml:"stage-tokens,omitempty,flow"`
+	Mutations   int   `json:"mutations,omitempty" yaml:"mutations,omitempty"`
+	Population  int   `json:"population,omitempty" yaml:"population,omitempty"`
 	// Time is how long the search and refining may take after the first answer, such as 2h; 0 means
 	// until Budget is spent and the answers are refined once.
 	Time time.Duration `json:"time,omitempty" yaml:"time,omitempty"`
@@ -232,7 +240,7 @@ func (j *Run) SetDefaults() {
 	set(&j.Model, Builtin)
 	set(&j.SeqLen, 512)
 	set(&j.Space, SpaceQuant)
-	if j.Schedule == SchedulePublished { // of one method only
+	if keys, _ := j.evoPressKeys(); j.Schedule == SchedulePublished || keys != nil { // of one method only
 		set(&j.Method, MethodEvoPress)
 	}
 	set(&j.Method, MethodGuided)
@@ -453,7 +461,7 @@ func (j Run) Validate() error {
 	if j.Heal != "" && j.Deployable == DeployableMLX {
 		return fault.Setting("heal", "folders for MLX cannot be healed; --refine makes them better")
 	}
-	if err := cmp.Or(j.validateHealing(), j.validateRefining(), j.validateFold()); err != nil {
+	if err := cmp.Or(j.validateEvolution(), j.validateHealing(), j.validateRefining(), j.validateFold()); err != nil {
 		return err
 	}
 	switch j.Space {

@@ -33,11 +33,11 @@ var runtimes = []Runtime{
 	{
 		Name: DeployableGGUF, Format: "gguf", Suffix: ".gguf", Presets: true, Memory: true, methods: []string{QuantGPTQ, QuantCD, QuantRTN, QuantImatrix},
 		// Types that are worse than another one of at most their size are left out: iq4_nl replaces
-		// q4_0. iq3_s replaces q3_K of the same size, which is faster on CPUs and has up to 13 % more
-		// KL in a mix. q4_1 is there for models whose weights lie on its grid, since they were
+		// q4_0. iq3_s replaces q3_K of the same size, which is faster on CPUs and has up to 13 %
+		// more KL in a mix. q4_1 is there for models whose weights lie on its grid, since they were
 		// published so. Every default pays for some size: see "paretopress bank survey". All other
-		// types of ggml together would lower the estimated KL of a mix by less than a tenth, down to
-		// 2.8 bits a weight; below that iq1_m pays too.
+		// types of ggml together would lower the estimated KL of a mix by less than a tenth, down
+		// to 2.8 bits a weight; below that iq1_m pays too.
 		types: []string{"q8_0", "q6_K", "q5_K", "q5_1", "q5_0", "q4_1", "q4_K", "iq4_nl", "iq4_xs", "mxfp4", "iq3_s", "iq3_xxs", "q2_K", "iq2_s", "iq2_xxs"},
 	},
 	{

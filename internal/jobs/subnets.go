@@ -26,6 +26,9 @@ type Subnets struct {
 	// Objectives and SpeedCommand apply to the search over the trained subnetworks.
 	Objectives   []string `json:"objectives,omitempty,flow" yaml:"objectives,omitempty,flow"`
 	SpeedCommand string   `json:"speed-command,omitempty" yaml:"speed-command,omitempty"`
+	// Search and Population are Method and Population of that search.
+	Search     string `json:"search,omitempty" yaml:"search,omitempty"`
+	Population int    `json:"population,omitempty" yaml:"population,omitempty"`
 	// Smallest, Method and Steps apply to the [Training] of all subnetworks; the healing of one has
 	// the same method and steps.
 	Smallest float64 `json:"smallest" yaml:"smallest"`
@@ -94,6 +97,7 @@ func (j Subnets) Plan(folder string) []SubnetsStep {
 		r.Widths, r.Groups = j.Widths, j.Groups
 	}
 	found.Teacher, found.Objectives, found.SpeedCommand = in(jobdir.StepSorted), j.Objectives, j.SpeedCommand
+	found.Method, found.Population = j.Search, j.Population
 	// The steps that follow take the best point of a size. Without bytes among the objectives the
 	// front may have none, since noise can make a small subnetwork seem no faster than a large one.
 	if len(j.Objectives) > 1 && !slices.Contains(j.Objectives, objective.Bytes.Name) && (!j.NoHeal || !j.NoQuantize) {
@@ -136,6 +140,9 @@ func (j Subnets) Validate() error {
 	}
 	if _, err := ParseSize(j.Size); err != nil {
 		return fault.Setting("size", "%w", err)
+	}
+	if err := oneOf("search", j.Search, "", MethodGuided, MethodLINAS, MethodNSGA2); err != nil {
+		return err
 	}
 	for _, s := range j.Plan("/") {
 		var err error

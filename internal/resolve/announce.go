@@ -24,6 +24,9 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	if p.Job.Memory != "" && p.Job.Context == "" {
 		rs.Say("context %d tokens; --context gives another", p.Job.ContextTokens(ck.Config().MaxPositions))
 	}
+	if p.Searched.Plan != nil {
+		rs.Say("method  %v", p.Searched.Plan)
+	}
 	on := CheckSizes(p.Job, ck, p.Searched.Space)
 	for _, remark := range on.Remarks {
 		rs.Say("%s", remark)

@@ -85,7 +85,9 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 	}
 	var on resolve.SizeCheck
 	if !p.Exists {
-		on = resolve.CheckSizes(p.Job, ck, p.Searched.Space)
+		if on = resolve.CheckSizes(p.Job, ck, p.Searched.Space); p.Searched.Plan != nil {
+			on.Note("method  %v", p.Searched.Plan)
+		}
 	} else if p.Searched.Space, p.Searched.Target, err = space.Of(ck, p.Job); err != nil {
 		return err
 	}

@@ -11,12 +11,15 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/launch"
 	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/internal/ui"
+	"github.com/paretopress/paretopress/objective"
+	"github.com/paretopress/paretopress/search"
 )
 
 // subnetsCost is the estimated cost of a step of a search for subnetworks.
@@ -112,9 +115,34 @@ type subnetsReport struct {
 	UI          string  `json:"ui,omitempty"`
 }
 
-// PrintSubnets prints the fronts of a search for subnetworks and suggests commands. b may be nil.
+// printChosen prints the model that a step has chosen, beside an original of so many bytes in 16
+// bits: the best subnetwork of at most a size, or its best quantization. KL is from the original in
+// both steps.
+func (pr *Printer) printChosen(step jobs.SubnetsStep, f front.Front, size string, original int64) {
+	label, point := "subnet", search.TargetSize+"="+size
+	if step.Name == jobdir.StepQuantized {
+		label, point = "rounded", "best"
+	}
+	if m, err := f.Lookup(point); err == nil { // an unfinished step may have none
+		text := fmt.Sprintf("%s, %.0f %% of the original's %s in 16 bits", ui.Megabytes(m.Bytes), 100*float64(m.Bytes)/float64(original), ui.Megabytes(original))
+		if m.Removed != "" {
+			text += ", without " + m.Removed
+		}
+		if m.Delta != "" {
+			text += ", healed"
+		}
+		if m.HeldOut != nil {
+			text += fmt.Sprintf(": %s (KL %s)", objective.Closeness(m.HeldOut.KL.Value), ui.Small(m.HeldOut.KL.Value))
+		}
+		pr.Printf("%-8s%s\n", label, text)
+	}
+	pr.Printf("report  %s  # all sizes; or here: paretopress front %s\n", results.ReportPath(step.Path), jobs.ShellWord(step.Path))
+}
+
+// PrintSubnets prints the results of a search for subnetworks and suggests commands. b may be nil.
 func (pr *Printer) PrintSubnets(p resolve.SubnetsPlan, b *launch.Backend, took time.Duration) error {
 	r := subnetsReport{Run: p.ID, Folder: p.Folder, Seconds: took.Seconds(), UI: pr.lastingURL(b, p.ID)}
+	var original int64   // bytes in 16 bits
 	last, best := "", "" // folder of the last search, and what to export from it
 	for _, step := range p.Job.Plan(p.Folder) {
 		if step.Run == nil {
@@ -135,11 +163,10 @@ func (pr *Printer) PrintSubnets(p resolve.SubnetsPlan, b *launch.Backend, took t
 		if step.Name == jobdir.StepSearch {
 			r.Subnetworks = r.Front
 		}
-		if !pr.JSON && step.Name != jobdir.StepFirst {
-			catalog.Absolute(&front, step.Path)
-			pr.Printf("%s: %s\n", step.Name, step.Does)
-			pr.PrintFront(front)
-			pr.Printf("\n")
+		if step.Name == jobdir.StepFirst {
+			original = front.DenseBytes
+		} else if !pr.JSON {
+			pr.printChosen(step, front, p.Job.Size, original)
 		}
 	}
 	if pr.JSON {
@@ -160,7 +187,7 @@ func (pr *Printer) PrintSubnets(p resolve.SubnetsPlan, b *launch.Backend, took t
 		pr.Printf("  paretopress nas --resume --out %s%s\n", jobs.ShellWord(p.Folder), pr.Catalog.DataFlag())
 	}
 	if last != "" {
-		pr.Printf("  paretopress front %s --json\n  paretopress export %s %s --out %s\n", jobs.ShellWord(last), jobs.ShellWord(last), best, jobs.ShellWord(filepath.Join(p.Folder, "small.gguf")))
+		pr.Printf("  paretopress export %s %s --out %s\n", jobs.ShellWord(last), best, jobs.ShellWord(filepath.Join(p.Folder, "small.gguf")))
 	}
 	return nil
 }
