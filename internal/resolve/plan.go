@@ -203,7 +203,7 @@ func (rs *Resolver) Begin(ctx context.Context, p *RunPlan) (done bool, err error
 		case at == catalog.ReachedStop && !p.Resume:
 			rs.Say("this job was stopped before its end; continue it with: paretopress run --resume --out %s%s", jobs.ShellWord(p.Folder), rs.Catalog.DataFlag())
 			return true, nil
-		case at == catalog.ReachedEnd && !p.Relimited && !(p.Resume && catalog.StopReason(p.Folder) != ""): // or its check is left
+		case at == catalog.ReachedEnd && !p.Relimited && (!p.Resume || catalog.StopReason(p.Folder) == ""): // or its check is left
 			rs.Say("this job was done before; these are its results (--seed N searches again)")
 			return true, nil
 		case p.Quick && !p.Resume && catalog.HasFirstFiles(p.Folder):
