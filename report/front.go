@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"image/color"
@@ -114,7 +115,7 @@ func WriteFront(w io.Writer, format string, runs []Run) error {
 		ink := palette[i%len(palette)]
 		err := add(run, "uniform levels", grey, draw.RingGlyph{}, true, uniform)
 		if err == nil {
-			err = add(run, "presets of the runtime", grey, draw.BoxGlyph{}, false, func(m Model) bool { return len(m.Presets) > 0 && !uniform(m) })
+			err = add(run, "presets of "+cmp.Or(run.PresetsOf, "llama.cpp"), grey, draw.BoxGlyph{}, false, func(m Model) bool { return len(m.Presets) > 0 && !uniform(m) })
 		}
 		if err == nil {
 			err = add(run, "other baselines", grey, draw.CrossGlyph{}, false, func(m Model) bool { return m.Kinds != nil && len(m.Presets) == 0 && !uniform(m) && m.Name == "" })

@@ -8,6 +8,7 @@ type Run struct {
 	Model      string  `json:"model"`                 // name of the model
 	Target     string  `json:"target"`                // of the search; empty: the whole front
 	Partial    bool    `json:"partial"`               // the run had not finished
+	PresetsOf  string  `json:"presets_of,omitempty"`  // runtime whose presets are among the models; empty: llama.cpp
 	DenseBytes int64   `json:"dense_bytes"`           // size of the model with 16 bits per weight
 	DenseSpeed float64 `json:"dense_speed,omitempty"` // its generated tokens a second; 0: not known
 	Device     string  `json:"device,omitempty"`      // that the speeds are forecast for

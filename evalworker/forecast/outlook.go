@@ -219,7 +219,7 @@ func threadSpeed() float64 {
 // PresetAhead estimates the size of the GGUF file that a preset of llama.cpp makes of a model, from
 // its shapes alone. It returns 0 if there is no such preset.
 func PresetAhead(c model.Config, name string) (bytes int64) {
-	if !export.IsPreset(name) {
+	if slices.Contains(export.MLXPresets, name) {
 		return export.MLXPresetAhead(c, name)
 	}
 	for _, p := range export.Presets(c) {

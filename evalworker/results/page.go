@@ -70,6 +70,9 @@ func page(r *rundir.Run, front front.Front) (report.Run, error) {
 	if err != nil {
 		return out, err
 	}
+	if r.Job.Deployable == jobs.DeployableMLX {
+		out.PresetsOf = "MLX"
+	}
 	if front.Original != nil {
 		out.DenseSpeed = 1e9 / float64(front.Original.Decode)
 	}

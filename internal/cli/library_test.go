@@ -25,7 +25,15 @@ func TestLibraryWritesTheSame(t *testing.T) {
 	for key, value := range job.Settings {
 		args = append(args, "--"+key, value)
 	}
-	want := object(t, dataEnv(t), args...)
+	// The library looks for llama.cpp in this process's environment, and the check depends on it.
+	sameRuntime := func() map[string]string {
+		env := dataEnv(t)
+		for _, name := range []string{"PARETOPRESS_LLAMA", "PATH", "HOME", "LD_LIBRARY_PATH"} {
+			env[name] = os.Getenv(name)
+		}
+		return env
+	}
+	want := object(t, sameRuntime(), args...)
 
 	server, err := devserver.Start(devserver.Options{DataDir: t.TempDir(), Namespace: devserver.DefaultNamespace})
 	require.NoError(t, err)
@@ -35,7 +43,7 @@ func TestLibraryWritesTheSame(t *testing.T) {
 	defer c.Close()
 	// A worker with a store takes some of the steps, and must not give its store to a job without.
 	working, stop := context.WithCancel(t.Context())
-	env, store, stopped := dataEnv(t), t.TempDir(), make(chan result)
+	env, store, stopped := sameRuntime(), t.TempDir(), make(chan result)
 	go func() { stopped <- callIn(working, env, "worker", "--address", server.Address(), "--store", store) }()
 	defer func() { stop(); <-stopped }()
 	for _, on := range []client.Client{nil, c} {
