@@ -37,7 +37,7 @@ func (m *Model) ScoreFile(ctx context.Context, path string, windows [][]int32, p
 // on.
 func (m *Model) scoreAsRun(ctx context.Context, path string, windows [][]int32, out *evaluator.Outcome) error {
 	defer m.child.Close() // the next call starts another, with the model
-	a := llama.LoadArgs{Path: path, Threads: m.load.Threads, AsRun: true}
+	a := llama.LoadArgs{Path: path, Threads: worthHaving(m.load.Threads, m.checkpoint), AsRun: true}
 	if m.device.GPU {
 		a.Device, a.Blocks = m.device.Name, m.place.blocks
 	}

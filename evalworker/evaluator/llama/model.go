@@ -96,7 +96,7 @@ func (m *Model) fill(ctx context.Context, child *llama.Process) error {
 		return err
 	}
 	defer remove() // the model is in memory then
-	a := llama.LoadArgs{Path: file.path, Names: file.tensors, Threads: m.load.Threads, Exact: m.place.kind == packed.F32, Memory: m.load.Teachers}
+	a := llama.LoadArgs{Path: file.path, Names: file.tensors, Threads: worthHaving(m.load.Threads, m.checkpoint), Exact: m.place.kind == packed.F32, Memory: m.load.Teachers}
 	if m.device.GPU {
 		a.Device, a.Blocks = m.device.Name, m.place.blocks
 	}

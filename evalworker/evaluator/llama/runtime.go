@@ -64,8 +64,15 @@ func (r *fileRuntime) String() string {
 
 func (r *fileRuntime) Close() { r.child.Close() }
 
+// worthHaving returns the number of threads for a model: at most one for every 4 MiB. ggml's threads
+// spin while they wait for each other, which on a busy machine makes a tiny model a hundred times
+// slower than a single thread does.
+func worthHaving(threads int, ck *model.Checkpoint) int {
+	return min(threads, 1+int(ck.FileBytes()>>22))
+}
+
 func (r *fileRuntime) Load(ctx context.Context, ck *model.Checkpoint) (ends []int32, err error) {
-	a := llama.LoadArgs{Path: ck.GGUFPath(), Threads: r.threads, AsRun: true, Memory: math.MaxInt64}
+	a := llama.LoadArgs{Path: ck.GGUFPath(), Threads: worthHaving(r.threads, ck), AsRun: true, Memory: math.MaxInt64}
 	if a.Path == "" || ck.ForOllama() {
 		f, remove, err := plainFile(ck, packed.F16)
 		if err != nil {
