@@ -100,7 +100,7 @@ func (p *Pool) Acquire(ctx context.Context, key Key) (*Slot, error) {
 		key.Evaluator = ""
 	}
 	if key.Evaluator != "" && key.Teacher != "" {
-		return nil, fault.Job("--teacher: only evaluator %s compares a model with another one", Engine)
+		return nil, fault.Mark(fault.ErrJob, fault.Setting("teacher", "only evaluator %s compares a model with another one", Engine))
 	}
 	select {
 	case <-p.free:
@@ -146,7 +146,7 @@ func (p *Pool) load(key Key, path, teacher string) (*Slot, error) {
 	s.teacher, err = p.slot(Key{Ref: key.Teacher, Digest: key.TeacherDigest, Numerics: key.Numerics}, teacher, 0, s.Checkpoint)
 	if err != nil {
 		p.unload(s)
-		return nil, fmt.Errorf("--teacher: %w", err)
+		return nil, fault.Setting("teacher", "%w", err)
 	}
 	s.Key.Teacher, s.Key.TeacherDigest = key.Teacher, s.teacher.Key.Digest
 	return s, nil

@@ -39,10 +39,10 @@ func scoreFile(ctx context.Context, h *host.Host, in Input, report payload.Repor
 		return out, errEngineCompares
 	}
 	if all[1].GGUFPath() == "" {
-		return out, fault.Job("--teacher: %s is not a GGUF file, which llama.cpp could run", in.Model)
+		return out, fault.Mark(fault.ErrJob, fault.Setting("teacher", "%s is not a GGUF file, which llama.cpp could run", in.Model))
 	}
 	if in.Config != "" || in.Delta != "" || in.Task != "" {
-		return out, fault.Job("--teacher: llama.cpp compares two files on a text: there is no --config, --delta or --task with it")
+		return out, fault.Mark(fault.ErrJob, fault.Setting("teacher", "llama.cpp compares two files on a text: there is no --config, --delta or --task with it"))
 	}
 	shapes := map[string][2]int{} // of one expert: the file may have fewer
 	for _, m := range all[0].Config().Matrices() {
@@ -50,7 +50,7 @@ func scoreFile(ctx context.Context, h *host.Host, in Input, report payload.Repor
 	}
 	for _, m := range all[1].Config().Matrices() {
 		if shapes[m.Name] != [2]int{m.Rows / m.Count, m.Cols} {
-			return out, fault.Job("--teacher: %s has no matrix like %s of %s: they are not versions of one model", in.Teacher, m.Name, in.Model)
+			return out, fault.Mark(fault.ErrJob, fault.Setting("teacher", "%s has no matrix like %s of %s: they are not versions of one model", in.Teacher, m.Name, in.Model))
 		}
 	}
 	s, err := h.Acquire(ctx, evaluator.Key{Ref: in.Teacher, Numerics: evaluator.MustParseNumerics(cmp.Or(in.Numerics, jobs.NumericsExact)), Evaluator: llama.Name})

@@ -58,17 +58,17 @@ func Run(ctx context.Context, o Options) int {
 	s := newSession(o)
 	defer s.resolver.CloseModels()
 	root := s.root()
-	root.SetArgs(o.Args)
 	root.SetIn(o.Stdin)
 	root.SetOut(o.Stdout)
 	root.SetErr(o.Stderr)
 	root.InitDefaultHelpCmd() // Execute would add these too late for the checks
 	root.InitDefaultCompletionCmd(o.Args...)
-	err := checkCommand(root, o.Args)
+	args, err := o.Args, checkCommand(root, o.Args)
 	if err == nil {
-		err = checkRepeated(root, o.Args)
+		args, err = s.completeArgs(root, args)
 	}
 	if err == nil {
+		root.SetArgs(args)
 		err = root.ExecuteContext(ctx)
 	}
 	err = s.catalog.ExplainData(err)
@@ -102,23 +102,11 @@ the original. Long searches survive Ctrl-C, crashes and power cuts.`,
 		// An unknown PARETOPRESS_KERNEL is an error; the program does not silently choose another
 		// one.
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
-			if err := s.setFromEnvironment(cmd); err != nil {
-				return err
-			}
 			if err := kernel.Init(); err != nil {
 				return fault.AsUsage(err)
 			}
 			if s.launcher.Address == launch.NoServer {
 				s.launcher.Address, s.launcher.Here = "", true
-			}
-			if err := s.expandHome(cmd.Flags()); err != nil {
-				return err
-			}
-			if err := setFromFile(cmd); err != nil {
-				return err
-			}
-			if err := s.expandHome(cmd.Flags()); err != nil { // what the file names
-				return err
 			}
 			if err := limitMemory(cmd.Flags(), s.Getenv); err != nil {
 				return err

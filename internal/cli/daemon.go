@@ -1,13 +1,10 @@
 package cli
 
 import (
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
-	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/launch"
 )
 
@@ -25,24 +22,4 @@ func daemonFlags(cmd *cobra.Command, d *launch.Daemon) {
 	f.StringVar(&d.Metrics, "metrics", "", "serve /metrics for Prometheus, /healthz and /readyz at this `address`, such as 9090 (from this machine only) or 0.0.0.0:9090")
 	f.StringVar(&d.Format, "log", "text", "form of the log on standard error: text (lines of key=value) or json")
 	f.StringVar(&d.Level, "log-level", "info", "least level in the log: debug (also the steps that begin), info, warn or error")
-}
-
-// setFromEnvironment sets the flags of a command that stays from their variables, unless they are
-// given.
-func (s *session) setFromEnvironment(cmd *cobra.Command) (err error) {
-	if cmd.Annotations[staysAnnotation] == "" {
-		return nil
-	}
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		name := "PARETOPRESS_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
-		value := s.Getenv(name)
-		// Kubernetes sets PARETOPRESS_PORT to such an address if a service has the program's name.
-		if err != nil || f.Changed || value == "" || value == f.DefValue || strings.HasPrefix(value, "tcp://") {
-			return
-		}
-		if e := cmd.Flags().Set(f.Name, value); e != nil {
-			err = fault.Usage("%s: %w", name, e)
-		}
-	})
-	return err
 }

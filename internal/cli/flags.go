@@ -14,27 +14,6 @@ import (
 	"github.com/paretopress/paretopress/search"
 )
 
-// checkRepeated returns an error if args give a flag that is no list two different values: the last
-// one would win silently. Other mistakes are left to the command.
-func checkRepeated(root *cobra.Command, args []string) error {
-	cmd, args, err := root.Find(args)
-	if err != nil {
-		return nil
-	}
-	cmd.InheritedFlags() // adds the parents' flags
-	given := map[string]string{}
-	var repeated error
-	_ = cmd.Flags().ParseAll(args, func(f *pflag.Flag, value string) error {
-		before, twice := given[f.Name]
-		if _, list := f.Value.(pflag.SliceValue); twice && !list && value != before && repeated == nil {
-			repeated = fault.Usage("--%s is given as %q and as %q; it takes one value", f.Name, before, value)
-		}
-		given[f.Name] = value
-		return nil
-	})
-	return repeated
-}
-
 // modelArgument checks the arguments of a command that takes a model as one, instead of --model.
 func modelArgument(cmd *cobra.Command, args []string) error {
 	switch {

@@ -2,14 +2,11 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"strings"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/paretopress/paretopress/internal/catalog"
-	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/launch"
 	"github.com/paretopress/paretopress/internal/resolve"
@@ -67,41 +64,6 @@ func (s *session) jobOfFlags(ctx context.Context, flags *pflag.FlagSet) (jobs.Ru
 		return r.Job, err
 	}
 	return s.resolver.BuildJob(ctx, resolve.RunRequest{Request: r})
-}
-
-// setFromFile sets those flags of a command that its job has no field for, such as --out, as its
-// job's file says, unless the command line has them.
-func setFromFile(cmd *cobra.Command) error {
-	ofJob, ok := map[string]func(string) bool{"run": resolve.HasKey[jobs.Run], "finetune": resolve.HasKey[jobs.Training], "nas": resolve.HasKey[jobs.Subnets]}[cmd.Name()]
-	flags := cmd.Flags()
-	if !ok {
-		return nil
-	}
-	file, err := resolve.ReadJobFile(flags.Lookup("file").Value.String())
-	if err != nil {
-		return err
-	}
-	sized := anyChanged(flags, "size", "bpw", "target", "write")
-	for _, s := range file.Settings {
-		f := flags.Lookup(s.Key)
-		if ofJob(s.Key) || f == nil || f.Changed {
-			continue
-		}
-		if s.Key == "size" || s.Key == "bpw" { // of run: a target by another name
-			if sized {
-				continue
-			}
-			for _, other := range file.Settings {
-				if other.Key == "target" || other.Key == "write" {
-					return fault.Usage("%s:%d: %s and %s are the same; give one of them", file.Name, s.Line, s.Key, other.Key)
-				}
-			}
-		}
-		if err := flags.Set(s.Key, s.Text(f.Value.Type())); err != nil {
-			return file.Invalid(s, f.Value.Type(), errors.Unwrap(err))
-		}
-	}
-	return nil
 }
 
 // jobFlags binds the flags of a job to j, whose values become the defaults. The names equal the

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/ui"
@@ -61,8 +63,10 @@ func (s *session) addOthers(ctx context.Context, folder string, run *report.Run,
 		measured++
 		label := fmt.Sprint("file ", measured)
 		res, err := score.Beside(ctx, h, folder, path, func(now payload.Progress) { p.Report(label, now.Unit, now.Done, now.Total, name) })
-		if err != nil {
-			return m, fmt.Errorf("%s: %s", name, strings.Replace(ui.OneLine(err), "--teacher: ", "it is not a version of the run's model: ", 1))
+		if bad, ok := errors.AsType[*fault.SettingError](err); ok && bad.Key == "teacher" {
+			return m, fmt.Errorf("%s: it is not a version of the run's model: %s", name, ui.OneLine(bad.Err))
+		} else if err != nil {
+			return m, fmt.Errorf("%s: %s", name, ui.OneLine(err))
 		}
 		p.Finish(label, name)
 		m = report.Model{Bytes: res.FileBytes, Bits: 16 * float64(res.FileBytes) / float64(run.DenseBytes), PerToken: res.PerToken}

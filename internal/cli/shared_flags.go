@@ -2,8 +2,6 @@ package cli
 
 import (
 	"runtime/debug"
-	"slices"
-	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -59,17 +57,4 @@ func limitMemory(flags *pflag.FlagSet, getenv func(string) string) error {
 		debug.SetMemoryLimit(int64(most))
 	}
 	return nil
-}
-
-// expandHome replaces ~ at the beginning of the paths in flags by the home folder. A shell expands
-// it in --out ~/x, but neither in --out=~/x nor in a job file.
-func (s *session) expandHome(flags *pflag.FlagSet) (err error) {
-	flags.VisitAll(func(f *pflag.Flag) {
-		if value := f.Value.String(); err == nil && strings.Contains(value, "~") && slices.Contains(resolve.PathKeys, f.Name) {
-			if value, err = resolve.AtHome(f.Name, value, s.catalog.Home()); err == nil {
-				err = fault.AsUsage(f.Value.Set(value))
-			}
-		}
-	})
-	return err
 }
