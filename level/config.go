@@ -133,7 +133,7 @@ func (p *configParser) line(number int, text string) error {
 		}
 		name, ok := p.aliases(unit, n)
 		if !ok {
-			return fmt.Errorf("the bank declares no level %d of %s", n, unit)
+			return fmt.Errorf("the bank declares no level %d of %s: paretopress bank import makes one of EvoPress's database", n, unit)
 		}
 		level = name
 	}

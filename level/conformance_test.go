@@ -22,7 +22,7 @@ func TestConformance(t *testing.T) {
 				t.Errorf("%s reads as %v of method %s, %v", name, l, l.Method().Name, err)
 				continue
 			}
-			if l.Stored() && !l.Narrower() {
+			if l.Stored() && !l.Narrower() && !l.Imported() {
 				t.Run(name, func(t *testing.T) { conforms(t, l) })
 			}
 		}

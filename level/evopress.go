@@ -10,21 +10,21 @@ import (
 )
 
 // EvoPressLevels returns levels in the format of EvoPress's configuration files: a line "module:
-// number" for each linear module, in forward order. The number of a quantized level in EvoPress's
-// databases is its number of bits. It fails on levels that such a file cannot express: dropped
-// sub-blocks, levels of the embeddings or the head, and levels without a number.
+// number" for each linear module, in forward order; see [Level.Number]. It fails on levels that
+// such a file cannot express: dropped sub-blocks, levels of the embeddings or the head, and levels
+// without a number.
 //
 // Sieberling et al., EvoPress, arXiv 2410.14649.
 func (a Assignment) EvoPressLevels(c model.Config) ([]byte, error) {
 	left := maps.Clone(a)
 	var b bytes.Buffer
 	for _, m := range c.Modules() {
-		layout, ok := a[m.Name].Integers()
+		number, ok := a[m.Name].Number()
 		if !ok || a[m.Name].rounded {
 			return nil, fmt.Errorf("level %v of %s has no number in EvoPress's database", a[m.Name], m.Name)
 		}
 		delete(left, m.Name)
-		fmt.Fprintf(&b, "%s: %d\n", m.Name, layout.Bits)
+		fmt.Fprintf(&b, "%s: %d\n", m.Name, number)
 	}
 	for _, unit := range slices.Sorted(maps.Keys(left)) {
 		return nil, fmt.Errorf("level %v of %s: a file of EvoPress's levels has linear modules alone", left[unit], unit)

@@ -13,15 +13,18 @@ import (
 // Need is what a method must know about the inputs of a module.
 type Need int
 
-// The needs; each includes the ones before it.
+// The needs; each includes the ones before it, and no knowledge of the inputs meets the last.
 const (
 	Nothing     Need = iota // the weights alone
 	MeanSquares             // the mean square of each input feature: the diagonal of the Gram matrix
 	Gram                    // the Gram matrix of the inputs
+	Import                  // the weights that another tool has made
 )
 
 // String names what is needed.
-func (n Need) String() string { return [...]string{"nothing", "mean squares", "Gram matrix"}[n] }
+func (n Need) String() string {
+	return [...]string{"nothing", "mean squares", "Gram matrix", "bank import"}[n]
+}
 
 // Method is a way to store units: a row of the table.
 type Method struct {
@@ -71,6 +74,7 @@ var methods = []Method{
 	{Name: "nf4", Examples: []string{"nf4"}, Description: "bitsandbytes' 4 bits for normal weights, blocks of 64 with the least error", Loaded: "transformers", Version: "nf4/1", parse: operator(quant.ParseBitsAndBytes)},
 	{Name: "fp4", Examples: []string{"fp4"}, Description: "bitsandbytes' floats of 4 bits, blocks of 64 with the least error", Loaded: "transformers", Version: "fp4/1", parse: operator(quant.ParseBitsAndBytes)},
 	{Name: "imatrix", Examples: []string{"imatrix-q4_K", "imatrix-iq4_nl", "imatrix-4b-g64-bf16"}, Description: "a type of ggml or MLX, errors weighted by the mean squares of the inputs", Needs: MeanSquares, parse: quantized},
+	{Name: "import", Examples: []string{"import-theirs.Q4_K_M-q4_K"}, Description: "a matrix that another tool has made, as it is", Needs: Import, parse: operator(parseImported)},
 }
 
 // recorded lists the methods whose versions every bank records. Versions of other methods are
