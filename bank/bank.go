@@ -20,8 +20,9 @@ type Bank struct {
 	header Header
 	remote *exchange // nil: none
 
-	mu    sync.Mutex
-	units map[string]*unit
+	mu      sync.Mutex
+	units   map[string]*unit
+	imports map[string]*Bank // those of the header that are open
 }
 
 // unit holds the mapped shards of a unit.
@@ -66,7 +67,13 @@ func Open(dir string) (*Bank, error) {
 		return nil, err
 	}
 	sweep(dir)
-	return &Bank{dir: dir, header: h, units: map[string]*unit{}}, nil
+	return &Bank{dir: dir, header: h, units: map[string]*unit{}, imports: map[string]*Bank{}}, nil
+}
+
+// Exists reports whether dir has the manifest of a bank, which may be damaged.
+func Exists(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, manifestName))
+	return err == nil
 }
 
 const (
@@ -122,8 +129,8 @@ func (b *Bank) Weights(unit, level string) (packed.Matrix, error) {
 	return w, err
 }
 
-// local returns a level from the files of the bank.
-func (b *Bank) local(unit, level string) (packed.Matrix, error) {
+// own returns a level from the files of the bank.
+func (b *Bank) own(unit, level string) (packed.Matrix, error) {
 	u, err := b.unit(unit)
 	if err != nil {
 		return nil, err
@@ -231,7 +238,10 @@ func (b *Bank) Close() error {
 		u.old, u.shard = nil, nil
 		u.mu.Unlock()
 	}
-	b.units = nil
+	for _, from := range b.imports {
+		errs = append(errs, from.Close())
+	}
+	b.units, b.imports = nil, nil
 	return errors.Join(errs...)
 }
 

@@ -20,6 +20,11 @@
 // header and, in the header, one of each level. The first is checked when the shard is opened, the
 // others when a level is first used.
 //
+// # Imports
+//
+// Levels that other tools have made lie in banks of their own, see [ImportHeader]. A bank whose
+// header names such imports returns their levels too, but does not list or verify them.
+//
 // # Crashes and damage
 //
 // Files are written under temporary names, synced and renamed. So the bank is valid at any time,

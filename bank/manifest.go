@@ -27,6 +27,9 @@ type Header struct {
 	Fold string `json:"fold,omitempty"`
 	// Rotation is the size of the blocks in which the levels are stored rotated; 0: they are not.
 	Rotation int `json:"rotation,omitempty"`
+	// Imports are banks beside this one whose levels it serves as its own, without copying them:
+	// what [PinImports] returns, joined by spaces.
+	Imports string `json:"imports,omitempty"`
 }
 
 // ID returns a digest of the header, 64 hexadecimal digits.
@@ -34,6 +37,9 @@ func (h Header) ID() string {
 	about := fmt.Appendf(nil, "paretopress bank %d\n%q\n%q\n%q\n", version, h.Model, h.Calibration, h.Operators)
 	if h.Rotation > 0 {
 		about = fmt.Appendf(about, "rotation %d\n", h.Rotation)
+	}
+	if h.Imports != "" {
+		about = fmt.Appendf(about, "imports %q\n", h.Imports)
 	}
 	sum := sha256.Sum256(append(about, h.Fold...))
 	return hex.EncodeToString(sum[:])
@@ -96,6 +102,8 @@ func (h Header) match(dir string, want Header) error {
 		return fmt.Errorf("%w: %s was built from model %s, not %s", ErrOtherModel, dir, short(h.Model), short(want.Model))
 	case h.Fold != want.Fold || h.Rotation != want.Rotation:
 		return fmt.Errorf("%w: %s was built with other scales folded into the model, or another rotation", ErrOtherBuild, dir)
+	case h.Imports != want.Imports:
+		return fmt.Errorf("%w: %s has the imports %q, not %q", ErrOtherBuild, dir, h.Imports, want.Imports)
 	case h != want:
 		return fmt.Errorf("%w: %s was built with calibration %s and operators %q, not %s and %q",
 			ErrOtherBuild, dir, short(h.Calibration), h.Operators, short(want.Calibration), want.Operators)
