@@ -79,6 +79,8 @@ func jobFlags(f *pflag.FlagSet, j *jobs.Run) {
 	f.StringVar(&j.Deployable, "deployable", j.Deployable, "runtime that will load the result: gguf (llama.cpp), mlx (Macs), vllm or transformers. Sizes are those of its files (default: gguf, or none if --space is given)")
 	f.StringSliceVar(&j.Types, "types", j.Types, "levels to choose from with --deployable, of those of equal size the preferred one first: for gguf ggml's types, for mlx dense and layouts from 2b-g128 to 8b-g32, for the others dense, int8, smooth-int8, fp8 and layouts such as 4b-g64, each also with +a8 for 8-bit inputs, and for transformers nf4 and fp4 (default "+
 		strings.Join(jobs.DefaultTypes(jobs.DeployableGGUF), ",")+"; mlx: all layouts; vllm, transformers: "+strings.Join(jobs.DefaultTypes(jobs.DeployableVLLM), ",")+")")
+	f.StringSliceVar(&j.Imports, "import", j.Imports, "names of banks that bank import has made, whose levels are chosen from too")
+	f.BoolVar(&j.ImportOnly, "import-only", j.ImportOnly, "choose from the levels of --import alone")
 	f.StringVar(&j.Target, "target", j.Target, "size=90MB, bpw=3, sparsity=50% or drop=0.25, never exceeded (default: the whole front)")
 	f.StringSliceVar(&j.Sizes, "write", j.Sizes, "sizes of GGUF files or MLX folders to write after a search of the whole front, such as 4.5GB,6GB")
 	f.StringVar(&j.Memory, "memory", j.Memory, "memory that llama.cpp or MLX may take, such as 8GB: weights, cache and buffers; the types of the cache are chosen too. For --deployable vllm weights and cache, without its buffers")
@@ -97,7 +99,7 @@ func jobFlags(f *pflag.FlagSet, j *jobs.Run) {
 	f.IntVar(&j.Mutations, "mutations", j.Mutations, "for evopress: level switches in a child, at most")
 	f.IntVar(&j.Population, "population", j.Population, "for nsga2 and linas: candidates of a generation (default: by the budget)")
 	durationVar(f, &j.Time, "time", "time to make the first file better in, such as 2h or 1d: by refining on as much text as fits, and by a search where that pays (default: one search, and refining on the calibration text)")
-	f.StringVar(&j.Fold, "fold", j.Fold, "auto: scales are folded into the norms of a GGUF file where llama.cpp would lose precision on large inputs; none: for a file that has to take adapters made for the original (default auto, but none with --rotate)")
+	f.StringVar(&j.Fold, "fold", j.Fold, "auto: scales are folded into the norms of a GGUF file where llama.cpp would lose precision on large inputs; none: for a file that has to take adapters made for the original (default auto, but none with --rotate or --import)")
 	f.BoolVar(&j.Rotate, "rotate", j.Rotate, "store matrices rotated, which lowers the error further; only llama.cpp 0.9.0 and later runs such a file, and older runtimes may write nonsense (dense Llama and Qwen3 models)")
 	f.StringVar(&j.Refine, "refine", j.Refine, "tokens on which the matrices of the answer are rounded again, each making up for the errors before it, such as 64k; auto: the calibration text, and more with --time; or none (default auto, but none with --heal, other methods than guided, or no size)")
 	tokensVar(f, &j.Budget, "budget", "tokens to evaluate candidates on, such as 2M (default: as many as it takes to the first file, which is --calibration-tokens and 48 windows; for methods other than guided 1048576, builtin 524288)")

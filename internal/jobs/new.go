@@ -36,7 +36,8 @@ func (j *Run) SetNew(fast bool) {
 	if j.Method == MethodGuided && j.refinable() == nil {
 		set(&j.Refine, RefineAuto)
 	}
-	if j.Rotate { // which evens out the inputs by itself
+	// Rotation evens out the inputs by itself, and imported levels fit the model as it is.
+	if j.Rotate || len(j.Imports) > 0 && j.foldable() {
 		set(&j.Fold, FoldNone)
 	} else if j.foldable() {
 		set(&j.Fold, FoldAuto)

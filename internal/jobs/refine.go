@@ -35,6 +35,8 @@ func (j Run) refinable() error {
 		return errors.New("a whole front has no single answer: give --size or --target")
 	case j.Heal != "":
 		return errors.New("--heal changes the weights after the search too: give one of them")
+	case j.ImportOnly:
+		return errors.New("imported levels stay as they are, and --import-only has no others")
 	case j.Quantizes() && !slices.Contains([]string{QuantRTN, QuantImatrix}, j.QuantMethod),
 		j.Space == SpaceSparsity && !slices.Contains([]string{"wanda", "magnitude"}, j.SparsityMethod):
 		return nil

@@ -185,6 +185,11 @@ type Run struct {
 	// nf4 and fp4, with dense alone. If types have equal size, the first is used and, with a
 	// device, those that are faster there.
 	Types []string `json:"types,omitempty,flow" yaml:"types,omitempty,flow"`
+	// Imports are banks of levels that other tools have made, in the folder for banks, which the
+	// search also chooses among: their names, each with @id once stored. With ImportOnly it has no
+	// other levels, and a matrix without an imported one stays as it is.
+	Imports    []string `json:"import,omitempty" yaml:"import,omitempty,flow"`
+	ImportOnly bool     `json:"import-only,omitempty" yaml:"import-only,omitempty"`
 	// Fold says whether scales are folded into the norms of a GGUF file: [FoldAuto] or [FoldNone].
 	// Empty is none as well, and such a job judges weights on exact inputs, as the first versions
 	// did.
@@ -461,7 +466,7 @@ func (j Run) Validate() error {
 	if j.Heal != "" && j.Deployable == DeployableMLX {
 		return fault.Setting("heal", "folders for MLX cannot be healed; --refine makes them better")
 	}
-	if err := cmp.Or(j.validateEvolution(), j.validateHealing(), j.validateRefining(), j.validateFold()); err != nil {
+	if err := cmp.Or(j.validateImports(), j.validateEvolution(), j.validateHealing(), j.validateRefining(), j.validateFold()); err != nil {
 		return err
 	}
 	switch j.Space {

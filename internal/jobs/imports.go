@@ -1,0 +1,68 @@
+package jobs
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/paretopress/paretopress/internal/fault"
+)
+
+// ImportName returns the name in an entry of [Run.Imports], without the digest that it is pinned
+// to.
+func ImportName(ref string) string {
+	name, _, _ := strings.Cut(ref, "@")
+	return name
+}
+
+// ImportNames returns the names of the job's imports.
+func (j Run) ImportNames() (names []string) {
+	for _, ref := range j.Imports {
+		names = append(names, ImportName(ref))
+	}
+	return names
+}
+
+// PinImportsAs gives each import that the job names without a digest the one that it has in the
+// job of a run that has begun.
+func (j *Run) PinImportsAs(begun Run) {
+	j.Imports = slices.Clone(j.Imports)
+	for i, ref := range j.Imports {
+		if at := slices.Index(begun.ImportNames(), ref); at >= 0 {
+			j.Imports[i] = begun.Imports[at]
+		}
+	}
+}
+
+// validateImports checks Imports and ImportOnly.
+func (j Run) validateImports() error {
+	if len(j.Imports) == 0 {
+		if j.ImportOnly {
+			return fault.Setting("import-only", "it needs --import")
+		}
+		return nil
+	}
+	names := j.ImportNames()
+	for i, name := range names {
+		if slices.Contains(names[:i], name) {
+			return fault.Setting("import", "%s is given twice", name)
+		}
+	}
+	usual := j
+	usual.Types, usual.Bits = nil, nil
+	usual.SetDefaults()
+	switch {
+	case !j.Quantizes():
+		return fault.Setting("import", "imported levels, also sparse ones, are searched by their bytes: "+
+			"in --space %s or %s", SpaceQuant, SpaceJoint)
+	case j.Deployable != "" && j.Deployable != DeployableGGUF:
+		return fault.Setting("import", "%s loads no imported levels", j.Deployable)
+	case j.Fold == FoldAuto || j.Rotate:
+		return fault.Setting("import", "imported levels fit the model as it is, "+
+			"without --fold %s and --rotate", FoldAuto)
+	case j.Heal != "":
+		return fault.Setting("import", "--heal would change the imported levels")
+	case j.ImportOnly && !(slices.Equal(j.Types, usual.Types) && slices.Equal(j.Bits, usual.Bits)):
+		return fault.Setting("import-only", "it leaves out the levels that --types and --bits name")
+	}
+	return nil
+}
