@@ -26,7 +26,7 @@ import (
 //
 // In a deployable space, a matrix that lies on a grid has that grid as its largest level, and a
 // head for multi-token prediction has one level. To find grids, Of reads a few rows of every
-// matrix.
+// matrix. It also lists the banks of the job's imports.
 func Of(ck *model.Checkpoint, job jobs.Run) (*search.Space, search.Target, error) {
 	return OfRun(ck, job, "")
 }
@@ -40,6 +40,12 @@ func OfRun(ck *model.Checkpoint, job jobs.Run, digest string) (*search.Space, se
 	}
 	if sizes.GGUF != nil {
 		sizes.idle = idleLevels(ck.Config(), sizes.GGUF)
+	}
+	if sizes.imports, err = importedLevels(ck, job, sizes); err != nil {
+		return nil, search.Target{}, fault.Mark(fault.ErrJob, err)
+	}
+	if job.ImportOnly { // grids are levels of our own
+		return Build(ck.Config(), job, sizes)
 	}
 	if digest != "" {
 		if s, target, err := Build(ck.Config(), job, sizes); err == nil && s.Digest() == digest {
@@ -69,6 +75,8 @@ type Sizes struct {
 
 	grids map[string]search.Choice // by unit, the level that keeps the grid that it lies on
 	idle  map[string]search.Choice // by unit, the one level of a matrix that no prediction depends on
+
+	imports map[string][]search.Choice // by unit, the levels of the job's imports
 }
 
 // SizesOf returns the sizes that the space of a job on a model needs.
@@ -139,6 +147,7 @@ func build(c model.Config, job jobs.Run, sizes Sizes) (*search.Space, search.Tar
 	if err := addUnits(s, c, job, target, sizes); err != nil {
 		return nil, target, err
 	}
+	addImports(s, job, sizes)
 	keepGrids(s, sizes.grids)
 	if job.Space == jobs.SpaceJoint {
 		enclose(s, c, sizes.Dropped)

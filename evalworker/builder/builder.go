@@ -68,6 +68,10 @@ func (b *Builder) Block(ctx context.Context, need map[string][]level.Level, gram
 					b.Result.Reused++
 					continue
 				}
+				if l.Imported() {
+					_, why := l.Build(nil, 0, 0, nil)
+					return fault.Job("builder: level %v of %s: %w", l, module, why)
+				}
 				e := bank.Entry{Level: l.String()}
 				if b.Aliases {
 					e.Aliases = b.alias(module, l, m.built)

@@ -2,6 +2,7 @@ package inputs
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/builder"
@@ -66,6 +67,11 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 			middle = append(middle, []byte(p.Experts))
 		}
 		p.Bank = o.BankHeader(edition, all, middle...)
+		imports, err := bank.PinImports(o.Job.Bank, o.Job.Imports)
+		if err != nil {
+			return nil, nil, fault.Job("--import: %w", err)
+		}
+		p.Bank.Imports = strings.Join(imports, " ")
 		if o.Job.Rotate {
 			p.Bank.Rotation, _ = ck.Config().RotationBlock() // without one there is no space
 		}

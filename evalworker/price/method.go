@@ -28,9 +28,10 @@ const wholeVersion = "costs/1"
 // one, with error feedback, on the dense model's inputs. Other searches need all levels from the
 // start: without error feedback the errors of rows have more in common, and mixes picked by samples
 // were 23 % worse. Without gradients, levels without error feedback are priced so too, since
-// nothing else can.
+// nothing else can. Imported levels are there from the start: alone they are priced whole, and
+// beside others as these are.
 func canSample(r *rundir.Run, gradients bool) bool {
-	if r.Job.Method != jobs.MethodGuided || r.Job.Calibrate == jobs.CalibrateSequential {
+	if r.Job.Method != jobs.MethodGuided || r.Job.Calibrate == jobs.CalibrateSequential || r.Job.ImportOnly && gradients {
 		return false
 	}
 	for i, u := range r.Space.Units {
@@ -45,7 +46,7 @@ func canSample(r *rundir.Run, gradients bool) bool {
 			// Without error feedback levels are quick to build, and the errors of their rows have
 			// more in common than samples can tell.
 			feedback := l.Needs() == level.Gram || l.OnGrid() || plain || !gradients
-			if !l.Dense() && (!l.ByRows() || !feedback || l.Narrower() || l.RoundsInputs()) {
+			if !l.Dense() && !l.Imported() && (!l.ByRows() || !feedback || l.Narrower() || l.RoundsInputs()) {
 				return false
 			}
 		}

@@ -47,7 +47,8 @@ const pricedBits = 4.5
 const coarseBits = 2.6
 
 // pricings returns how the levels of each module of a space are priced: all of them in three
-// modules of a kind, spread over the depth of the model, and one in the others.
+// modules of a kind, spread over the depth of the model, and one in the others. How good another
+// tool's levels are in one module says nothing of the next, so a module with any has all priced.
 func pricings(r *rundir.Run) map[string]pricing {
 	kinds := map[string][]string{} // modules by kind, in order
 	out := map[string]pricing{}
@@ -66,6 +67,9 @@ func pricings(r *rundir.Run) map[string]pricing {
 	}
 	for _, modules := range kinds {
 		n := len(modules)
+		if slices.ContainsFunc(out[modules[0]].levels, level.Level.Imported) {
+			continue
+		}
 		for i, module := range modules {
 			if p := out[module]; n > 3 && i != n/6 && i != n/2 && i != n*5/6 && !p.base.Dense() {
 				p.levels = []level.Level{p.base}
