@@ -93,6 +93,11 @@ func spaceText(s *search.Space, job jobs.Run) string {
 		if job.Deployable != "" {
 			how = fmt.Sprintf(" (%s, %s)", job.QuantMethod, strings.Join(space.Types(job), " "))
 		}
+		if imported := "imported: " + strings.Join(job.ImportNames(), " ") + ")"; job.ImportOnly {
+			how = " (" + imported
+		} else if len(job.Imports) > 0 {
+			how = strings.TrimSuffix(how, ")") + "; " + imported
+		}
 	}
 	text := fmt.Sprintf("%d units x %d levels%s", len(s.Units), levels, how)
 	if job.Target != "" {

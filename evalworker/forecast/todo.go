@@ -205,6 +205,9 @@ func (p *planner) build(levels map[string][]level.Level, samples *price.Sampler)
 		own := stack && evaluator.HasOwnGrams(c.Experts, cols, p.tokens())
 		plain := stack && modules[module].Last() && !own
 		for _, l := range all {
+			if l.Imported() {
+				continue
+			}
 			if plain {
 				l = builder.WithoutFeedback(l)
 			}
