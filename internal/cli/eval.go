@@ -62,7 +62,7 @@ WinoGrande or MMLU.`,
 	f.StringVar(&in.Text, "text", "", "text as run takes it, or instructions in JSON or a table (default: that of the builtin model, unless there is a task)")
 	f.StringVar(&in.Task, "task", "", "file of multiple-choice questions, or "+questions.Builtin+" for 120 easy ones")
 	f.StringVar(&in.Config, "config", "", "file of levels")
-	f.StringVar(&in.Bank, "bank", "", "folder of the bank for levels that need calibration")
+	f.StringVar(&in.Bank, "bank", "", "bank with the levels that need calibration or were imported: its folder, or its name in bank ls")
 	f.StringVar(&in.Delta, "delta", "", "delta of a fine-tuning to merge into these levels")
 	f.IntVar(&in.SeqLen, "seq-len", 512, "tokens per window")
 	f.StringVar(&in.Part, "part", jobs.PartAll, "part of the text to score: all, or held-out, every fourth window, on which runs and trainings are measured")

@@ -89,7 +89,7 @@ calibrated on.`,
 	f.SortFlags = false
 	f.StringVar(&in.Model, "model", "", modelUsage)
 	f.StringVar(&in.Config, "config", "", "file of levels (default: the model as it is)")
-	f.StringVar(&in.Bank, "bank", "", "folder of the bank for levels that need calibration")
+	f.StringVar(&in.Bank, "bank", "", "bank with the levels that need calibration or were imported: its folder, or its name in bank ls")
 	f.StringVar(&in.Delta, "delta", "", "delta of a fine-tuning to merge into these levels; for quantized ones it becomes an adapter (--method lora only), or with --simulated all is written in 16 bits")
 	f.StringVar(&in.Format, "format", "", "gguf; hf: a Hugging Face folder; mlx: a folder for MLX; recipe: for llm-compressor; evopress: EvoPress's file of levels or drops (default: what the run is deployable to, gguf)")
 	f.StringVar(&in.Out, "out", "", "file or folder to write; a file comes into a folder that exists, or whose name ends with a slash")
@@ -168,6 +168,7 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput) error {
 	if err := resolve.CheckScoring(score.Input{Text: in.Text, Config: in.Config, Bank: in.Bank, Numerics: in.Numerics, SeqLen: in.SeqLen}); err != nil {
 		return err
 	}
+	in.Bank = s.resolver.FindBank(in.Bank)
 	if extension, ok := extensions[in.Format]; ok {
 		in.Out = fileIn(in.Out, exportName(model, what)+extension)
 	}

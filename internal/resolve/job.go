@@ -28,6 +28,9 @@ func (rs *Resolver) BuildJob(ctx context.Context, r RunRequest) (jobs.Run, error
 	if err != nil {
 		return job, err
 	}
+	if err := pinImports(&job); err != nil {
+		return job, err
+	}
 	if err = rs.fetchModels(ctx, &job.Model, &job.Teacher); err != nil { // late: it may take long
 		return job, err
 	}

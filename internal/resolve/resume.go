@@ -120,6 +120,7 @@ func (rs *Resolver) sameJob(ctx context.Context, p *RunPlan, r Request[jobs.Run]
 		return err
 	}
 	given.SetDefaults()
+	given.PinImportsAs(p.Job)
 	if err := AbsoluteJob(&given, false); err != nil {
 		return err
 	}

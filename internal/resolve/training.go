@@ -66,6 +66,7 @@ func (rs *Resolver) buildTraining(ctx context.Context, r Request[jobs.Training])
 	if job.Bank != "" && job.Config == "" {
 		return job, fault.Usage("--bank needs --config")
 	}
+	job.Bank = rs.FindBank(job.Bank)
 	err = absolutePaths(pathSetting{"model", &job.Model, true}, pathSetting{"teacher", &job.Teacher, true}, pathSetting{"config", &job.Config, true}, pathSetting{"bank", &job.Bank, true}, pathSetting{"subnets", &job.Subnets, true}, pathSetting{"text", &job.Text, true})
 	if err != nil {
 		return job, err

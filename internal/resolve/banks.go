@@ -1,0 +1,45 @@
+package resolve
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/paretopress/paretopress/bank"
+	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobs"
+)
+
+// FindBank returns the folder of the bank that a user names: by that folder, by a name that bank ls
+// prints, or by the beginning of one such name. Anything else is returned as it is, for the error
+// of whoever opens it.
+func (rs *Resolver) FindBank(name string) string {
+	folder, err := rs.BankFolder("")
+	if name == "" || err != nil || name != filepath.Base(name) || bank.Exists(name) {
+		return name
+	}
+	if catalog.Exists(filepath.Join(folder, name)) {
+		return filepath.Join(folder, name)
+	}
+	entries, _ := os.ReadDir(folder) // there may be no banks yet
+	var found []string
+	for _, e := range entries {
+		if path := filepath.Join(folder, e.Name()); strings.HasPrefix(e.Name(), name) && bank.Exists(path) {
+			found = append(found, path)
+		}
+	}
+	if len(found) != 1 {
+		return name
+	}
+	return found[0]
+}
+
+// pinImports pins the imports of a job to their present levels, so that other levels under the same
+// names make another job.
+func pinImports(job *jobs.Run) (err error) {
+	if job.Imports, err = bank.PinImports(job.Bank, job.Imports); err != nil {
+		return fault.BadSetting("import", "%w", err)
+	}
+	return nil
+}
