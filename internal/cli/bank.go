@@ -24,7 +24,7 @@ import (
 func (s *session) bankCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bank",
-		Short: "Build, list, verify and remove banks of levels, and explain levels",
+		Short: "Build, import, list, verify and remove banks of levels, and explain levels",
 		Args:  exactArgs(0, ""),
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -45,7 +45,7 @@ not built again, and a run of the same model, text and space finds them all.`,
 			panic(err) // the flag was defined above
 		}
 	}
-	cmd.AddCommand(build, s.surveyCommand(),
+	cmd.AddCommand(build, s.bankImportCommand(), s.surveyCommand(),
 		&cobra.Command{Use: "ls [BANK]", Short: "List the banks with their sizes, or the units and levels of one", Args: cobra.ArbitraryArgs,
 			RunE: func(_ *cobra.Command, args []string) error {
 				switch {
@@ -54,11 +54,13 @@ not built again, and a run of the same model, text and space finds them all.`,
 				case len(args) > 1:
 					return fault.Usage("paretopress bank ls takes one bank")
 				}
-				return s.bankList(args[0])
+				return s.bankList(s.resolver.FindBank(args[0]))
 			}},
 		s.bankRemoveCommand(),
 		&cobra.Command{Use: "verify BANK", Short: "Check every byte of a bank against its digests", Args: exactArgs(1, "the folder of a bank"),
-			RunE: func(cmd *cobra.Command, args []string) error { return s.bankVerify(cmd.Context(), args[0]) }},
+			RunE: func(cmd *cobra.Command, args []string) error {
+				return s.bankVerify(cmd.Context(), s.resolver.FindBank(args[0]))
+			}},
 		&cobra.Command{Use: "levels", Short: "Explain the levels that units can have: their size, needs and runtimes", Args: exactArgs(0, ""),
 			RunE: func(*cobra.Command, []string) error { return s.bankLevels() }},
 	)
@@ -171,6 +173,9 @@ func (s *session) bankList(dir string) error {
 	var rows [][]string
 	for _, u := range units {
 		for _, l := range u.Levels {
+			if named, err := level.Parse(l.Name); err == nil && named.Imported() { // as its maker counts
+				l.Bytes = named.Bytes(u.Rows, u.Cols)
+			}
 			bits := 8 * float64(l.Bytes) / float64(u.Rows*u.Cols)
 			rows = append(rows, []string{u.Name, l.Name, strconv.FormatInt(l.Bytes, 10), fmt.Sprintf("%.3f", bits), l.Digest[:12]})
 		}

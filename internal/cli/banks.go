@@ -31,6 +31,18 @@ type bankUse struct {
 	Used       time.Time `json:"used"`            // when a run last wrote to its folder or the bank
 	Runs       []string  `json:"runs,omitempty"`
 	Unfinished []string  `json:"unfinished,omitempty"` // those that still need the bank
+	Imported   bool      `json:"imported,omitempty"`   // bank import has made it
+}
+
+// add notes a run that has the bank.
+func (u *bankUse) add(id, folder string, job jobs.Run) {
+	u.Model, u.Runs = job.ModelName(), append(u.Runs, id)
+	if info, err := os.Stat(folder); err == nil && info.ModTime().After(u.Used) {
+		u.Used = info.ModTime()
+	}
+	if row, err := catalog.ReadRow(id, folder); err != nil || !row.Done() {
+		u.Unfinished = append(u.Unfinished, id)
+	}
 }
 
 // banks returns the banks in the folder for banks, the largest first.
@@ -51,7 +63,7 @@ func (s *session) banks() ([]bankUse, error) {
 		if err != nil {
 			continue // no bank: shared texts, or what the user has put there
 		}
-		n := bankUse{Bank: path, Digest: b.Header().Model}
+		n := bankUse{Bank: path, Digest: b.Header().Model, Imported: b.Header().IsImport()}
 		_ = b.Close() // opened for reading only
 		if n.Bytes, n.Used, err = durable.DiskUse(path); err != nil {
 			return nil, err
@@ -65,20 +77,17 @@ func (s *session) banks() ([]bankUse, error) {
 	}
 	for i, folder := range folders {
 		used, err := rundir.BankDir(folder)
-		n, ok := at[used]
-		if err != nil || !ok {
+		if err != nil || used == "" {
 			continue // a training, or a run that has not begun
 		}
-		u := &list[n]
-		if job, err := jobs.ReadRun(folder); err == nil {
-			u.Model = job.ModelName()
+		job, err := jobs.ReadRun(folder)
+		if err != nil {
+			continue
 		}
-		if info, err := os.Stat(folder); err == nil && info.ModTime().After(u.Used) {
-			u.Used = info.ModTime()
-		}
-		u.Runs = append(u.Runs, ids[i])
-		if row, err := catalog.ReadRow(ids[i], folder); err != nil || !row.Done() {
-			u.Unfinished = append(u.Unfinished, ids[i])
+		for _, name := range append(job.ImportNames(), filepath.Base(used)) {
+			if n, ok := at[filepath.Join(filepath.Dir(used), name)]; ok {
+				list[n].add(ids[i], folder, job)
+			}
 		}
 	}
 	slices.SortStableFunc(list, func(a, b bankUse) int { return cmp.Compare(b.Bytes, a.Bytes) })
@@ -102,7 +111,11 @@ func (s *session) listBanks() error {
 		if len(b.Unfinished) > 0 {
 			runs += fmt.Sprintf(", %d unfinished", len(b.Unfinished))
 		}
-		rows = append(rows, []string{filepath.Base(b.Bank), cmp.Or(b.Model, "model "+b.Digest[:min(12, len(b.Digest))]), ui.Megabytes(b.Bytes), b.Used.Format("2006-01-02 15:04"), runs})
+		of := cmp.Or(b.Model, "model "+b.Digest[:min(12, len(b.Digest))])
+		if b.Imported {
+			of += ", imported"
+		}
+		rows = append(rows, []string{filepath.Base(b.Bank), of, ui.Megabytes(b.Bytes), b.Used.Format("2006-01-02 15:04"), runs})
 	}
 	ui.Table(s.Stdout, []string{"BANK", "MODEL", ">SIZE", "LAST USE", "RUNS"}, rows)
 	banks := "banks"
@@ -119,7 +132,8 @@ func (s *session) bankRemoveCommand() *cobra.Command {
 		Use: "rm BANK…", Short: "Remove banks that no unfinished run needs",
 		Long: `Rm removes banks by the names that bank ls prints, or by the beginning of these. Banks that unfinished runs
 need stay. Finished runs, also those of --quick, keep their files and figures. To export or evaluate a point of
-theirs, or to go on with them, its levels are built again, which takes as long as it did.`,
+theirs, or to go on with them, its levels are built again, which takes as long as it did. Imported levels
+cannot be built: their banks go only by name.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if unused == (len(args) > 0) {
 				return fault.Usage("%s takes the names of banks, or --unused", cmd.CommandPath())
@@ -128,7 +142,7 @@ theirs, or to go on with them, its levels are built again, which takes as long a
 		},
 		RunE: func(_ *cobra.Command, args []string) error { return s.removeBanks(args) },
 	}
-	cmd.Flags().BoolVar(&unused, "unused", false, "remove all banks that no unfinished run needs")
+	cmd.Flags().BoolVar(&unused, "unused", false, "remove all banks that no unfinished run needs, except imported ones")
 	return cmd
 }
 
@@ -138,11 +152,14 @@ func (s *session) removeBanks(names []string) error {
 	if err != nil {
 		return err
 	}
-	remove := slices.DeleteFunc(slices.Clone(list), func(b bankUse) bool { return len(names) > 0 || len(b.Unfinished) > 0 })
+	remove := slices.DeleteFunc(slices.Clone(list), func(b bankUse) bool { return len(names) > 0 || len(b.Unfinished) > 0 || b.Imported })
 	for _, name := range names {
 		found := slices.DeleteFunc(slices.Clone(list), func(b bankUse) bool {
 			return b.Bank != strings.TrimRight(name, "/") && !strings.HasPrefix(filepath.Base(b.Bank), name)
 		})
+		if at := slices.IndexFunc(found, func(b bankUse) bool { return filepath.Base(b.Bank) == name }); at >= 0 {
+			found = found[at : at+1] // the name of one import may begin that of another
+		}
 		switch {
 		case name == "" || len(found) == 0:
 			return fault.Usage("there is no bank %q (paretopress bank ls shows them)", name)
@@ -160,7 +177,11 @@ func (s *session) removeBanks(names []string) error {
 			return err
 		}
 		freed += b.Bytes
-		runs = append(runs, b.Runs...)
+		if !b.Imported {
+			runs = append(runs, b.Runs...)
+		} else if len(b.Runs) > 0 {
+			s.Say("export, eval and --resume of %s need %s imported again", strings.Join(b.Runs, ", "), filepath.Base(b.Bank))
+		}
 	}
 	if s.JSON {
 		return s.PrintJSON(map[string]int64{"banks": int64(len(remove)), "freed": freed})
