@@ -119,6 +119,18 @@ func TestGGUFBitForBit(t *testing.T) {
 	}
 }
 
+// TestFamilies checks that no family's file passes for another model than its folder, although
+// converters reorder, transpose and shift tensors.
+func TestFamilies(t *testing.T) {
+	for name, m := range modeltest.Families() {
+		folder := t.TempDir()
+		m.Write(t, folder)
+		runtest.WriteFile(t, filepath.Join(folder, "tokenizer.json"), modeltest.ByteTokenizer())
+		ck, theirs := openModel(t, folder), openModel(t, fileOf(t, "f32.gguf", modeltest.NewGGUF(m).Bytes()))
+		require.NoError(t, sameModel(ck, theirs), name)
+	}
+}
+
 func TestIntegerLevels(t *testing.T) {
 	ck := openModel(t, modeltest.Folder(t))
 	sparse := scaled(t, ck, down, 1)

@@ -31,7 +31,7 @@ func TestRun(t *testing.T) {
 	importAs(t, ck, banks, "b", files["import-b.Q4_0-q4_0"])
 	for _, only := range []bool{true, false} {
 		folder := runtest.NewFolder(t, path, func(j *jobs.Run) {
-			*j = jobs.Run{Model: path, Text: j.Text, SeqLen: 16, CalibrationTokens: 128, Budget: 200, Bank: banks,
+			*j = jobs.Run{Model: path, Text: j.Text, SeqLen: 16, CalibrationTokens: 320, Budget: 200, Bank: banks,
 				Deployable: jobs.DeployableGGUF, Target: "bpw=6.5", Imports: []string{"a", "b"}, ImportOnly: only}
 			if !only {
 				j.Types = []string{"q4_0"}
