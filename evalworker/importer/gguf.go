@@ -116,7 +116,7 @@ func readGGUF(ck *model.Checkpoint, name, tag, path string, put putFunc) (err er
 	return nil
 }
 
-// blocksOf returns a quantized tensor with its rows in the model's order, in which levels have them.
+// blocksOf returns a quantized tensor with its rows in the model's order, as levels have them.
 func blocksOf(theirs *model.Checkpoint, t model.Tensor, kind packed.GGMLType) (*packed.GGML, error) {
 	data := make([]byte, 0, t.Bytes())
 	if theirs.Config().Listed() { // whose order is the file's, also in stacks of experts

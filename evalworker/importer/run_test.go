@@ -42,7 +42,7 @@ func TestRun(t *testing.T) {
 		require.NoError(t, err)
 		w := evalworker.NewWorkbench(evaluator.Options{})
 		_, err = w.Run(t.Context(), evalworker.RunInput(folder, "", job), nil)
-		w.Close()
+		require.NoError(t, w.Close())
 		require.NoError(t, err)
 		p, err := score.FindPoint(folder, "best")
 		require.NoError(t, err)

@@ -61,7 +61,7 @@ func (j Run) validateImports() error {
 			"without --fold %s and --rotate", FoldAuto)
 	case j.Heal != "":
 		return fault.Setting("import", "--heal would change the imported levels")
-	case j.ImportOnly && !(slices.Equal(j.Types, usual.Types) && slices.Equal(j.Bits, usual.Bits)):
+	case j.ImportOnly && (!slices.Equal(j.Types, usual.Types) || !slices.Equal(j.Bits, usual.Bits)):
 		return fault.Setting("import-only", "it leaves out the levels that --types and --bits name")
 	}
 	return nil
