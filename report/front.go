@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"image/color"
 	"io"
-	"math"
+	"regexp"
 	"slices"
-	"strconv"
 
-	"gonum.org/v1/plot"
-	"gonum.org/v1/plot/font"
 	"gonum.org/v1/plot/plotter"
 	"gonum.org/v1/plot/vg"
 	"gonum.org/v1/plot/vg/draw"
@@ -19,154 +16,210 @@ import (
 	"github.com/paretopress/paretopress/objective"
 )
 
-// grey is the colour of baselines.
-var grey = color.RGBA{130, 138, 146, 255}
+var errUnmeasured = errors.New("report: nothing is measured yet, as after run --quick; run --resume measures")
 
-// otherInk is the colour of files that are not a run's.
-var otherInk = color.RGBA{123, 50, 148, 255}
-
-// WriteFront writes a plot of size against KL divergence, with standard errors, of what runs found
-// and of their baselines, in a format: svg, png or pdf.
+// WriteFront writes a figure of size against KL divergence, with standard errors, of what runs found
+// and of their baselines, in a format: svg, png or pdf. It is 16 cm wide, and a PNG has 300 dots an
+// inch. Sparsity stands for size where the runs chose sparsities. The models of one target would lie
+// on top of each other, so each gets a row instead, unless others' files or the presets of a single
+// run bring other sizes. It is an error if no model has a divergence above 0.
 func WriteFront(w io.Writer, format string, runs []Run) error {
-	title := runs[0].Model
-	if len(runs) > 1 {
-		title = ""
-	}
-	unit, bytes := "MB", 1e6
+	var all []Model
 	for _, run := range runs {
-		if slices.ContainsFunc(run.Models, func(m Model) bool { return m.Bytes >= 1e9 }) {
-			unit, bytes = "GB", 1e9
+		all = append(all, run.drawn()...)
+	}
+	if len(all) == 0 {
+		return errUnmeasured
+	}
+	size := sizeAxisOf(runs, all)
+	alike := len(distinct(runs, func(r Run) string { return subject(r.Model, r.Target) })) == 1
+	spread := slices.ContainsFunc(all, func(m Model) bool { return m.Name != "" || len(runs) == 1 && len(m.Presets) > 0 })
+	if alike && runs[0].Target != "" && !spread {
+		return writeRows(w, format, runs, size)
+	}
+	f := &frontFigure{figure: newFigure(titleOf(runs), size.title(), klTitle(all)), size: size}
+	names := namesOf(runs)
+	for i, run := range runs {
+		style := draw.GlyphStyle{Color: palette[i%len(palette)], Radius: 2.8, Shape: draw.CircleGlyph{}}
+		f.add(run, names[i], style, run.Target == "", func(m Model) bool { return m.Kinds == nil && m.Parent == "" })
+		style.Shape = draw.PyramidGlyph{}
+		f.add(run, names[i]+", healed", style, false, func(m Model) bool { return m.Parent != "" })
+	}
+	for _, run := range runs {
+		preset := func(m Model) bool { return len(m.Presets) > 0 }
+		uniform := func(m Model) bool { return slices.Contains(m.Kinds, kindUniform) }
+		level := func(m Model) bool { return slices.Contains(m.Kinds, kindLevel) }
+		mark := func(shape draw.GlyphDrawer) draw.GlyphStyle {
+			return draw.GlyphStyle{Color: grey, Radius: 2.6, Shape: shape}
+		}
+		f.add(run, "uniform levels", mark(draw.RingGlyph{}), run.Target == "", func(m Model) bool { return uniform(m) || level(m) })
+		f.add(run, "presets of "+cmp.Or(run.PresetsOf, "llama.cpp"), mark(draw.BoxGlyph{}), false, preset)
+		f.add(run, "other baselines", mark(draw.CrossGlyph{}), false, func(m Model) bool {
+			return m.Kinds != nil && m.Name == "" && !preset(m) && !uniform(m) && !level(m)
+		})
+		f.add(run, "other files", draw.GlyphStyle{Color: otherInk, Radius: 2.8, Shape: draw.BoxGlyph{}}, false, func(m Model) bool { return m.Name != "" })
+	}
+	if least := f.X.Max / 10; f.X.Max-f.X.Min < least { // models of one size differ by some bytes
+		f.X.Min, f.X.Max = f.X.Min-least/2, f.X.Max+least/2
+	}
+	pad(&f.X, 0.07)
+	pad(&f.Y, 0.06)
+	f.Add(painter(f.paint))
+	return f.write(w, format, plotHeight)
+}
+
+// drawn returns the models of a run that figures show: those with a KL divergence above 0, whose
+// logarithm exists. A run with a target has many of nearly one size, of which these are its answer,
+// before and after healing, and the best baseline of each kind.
+func (r Run) drawn() []Model {
+	list := slices.DeleteFunc(slices.Clone(r.Models), func(m Model) bool { return !(m.KL.Value > 0) })
+	at := slices.IndexFunc(list, func(m Model) bool { return m.Answer })
+	if r.Target == "" || at < 0 {
+		return list
+	}
+	answer := list[at]
+	return bestOfKinds(slices.DeleteFunc(list, func(m Model) bool {
+		return m.Kinds == nil && !m.Answer && m.Parent == "" && m.ID != answer.Parent
+	}))
+}
+
+// bestOfKinds leaves out each baseline that has the name and the size of a better one.
+func bestOfKinds(list []Model) (best []Model) {
+	for _, m := range list {
+		at := slices.IndexFunc(best, func(n Model) bool {
+			return m.Kinds != nil && n.label() == m.label() && objective.SameSize(n.Bytes, m.Bytes)
+		})
+		switch {
+		case at < 0:
+			best = append(best, m)
+		case m.KL.Value < best[at].KL.Value:
+			best[at] = m
 		}
 	}
-	p := newPlot(title, "size, "+unit, "KL, nats per token")
-	p.X.Tick.Marker = linearTicks{}
-	p.Legend.Top = true
-	var named []string // in the legend
-	// add adds the models of a run that want has and that have a KL divergence above 0, whose
-	// logarithm exists.
-	add := func(run Run, name string, ink color.Color, shape draw.GlyphDrawer, joined bool, want func(Model) bool) error {
-		var list measured
-		for _, m := range run.Models {
-			if want(m) && m.KL.Value > 0 {
-				list = append(list, point{float64(m.Bytes) / bytes, m.KL})
+	return best
+}
+
+// klTitle returns the title of an axis of KL divergences, which says what text they are of.
+func klTitle(models []Model) string {
+	if slices.ContainsFunc(models, func(m Model) bool { return m.Searched }) {
+		return "KL, nats per token (not all on held-out text)"
+	}
+	return "KL, nats per token"
+}
+
+// sizeAxis is how a figure says how far a model is compressed.
+type sizeAxis struct {
+	unit  string
+	bytes float64 // in the unit; 0 for sparsity
+}
+
+func sizeAxisOf(runs []Run, all []Model) sizeAxis {
+	switch {
+	case !slices.ContainsFunc(runs, func(r Run) bool { return !r.Sparse }) && !slices.ContainsFunc(all, func(m Model) bool { return m.Levels == nil }):
+		return sizeAxis{"%", 0}
+	case slices.ContainsFunc(all, func(m Model) bool { return m.Bytes >= 1e9 }):
+		return sizeAxis{"GB", 1e9}
+	}
+	return sizeAxis{"MB", 1e6}
+}
+
+func (a sizeAxis) title() string {
+	if a.bytes == 0 {
+		return "sparsity, %"
+	}
+	return "size, " + a.unit
+}
+
+func (a sizeAxis) of(m Model) float64 {
+	if a.bytes == 0 {
+		return 100 * m.Sparsity
+	}
+	return float64(m.Bytes) / a.bytes
+}
+
+func (a sizeAxis) text(m Model) string { return fmt.Sprintf("%.3g %s", a.of(m), a.unit) }
+
+// frontFigure is a figure of size against KL divergence.
+type frontFigure struct {
+	*figure
+	size   sizeAxis
+	series []series
+}
+
+// series is the models of an entry of the legend in one run.
+type series struct {
+	models []Model
+	mark   draw.GlyphStyle
+	line   draw.LineStyle // that joins them; none if it has no width
+	target bool           // of the run
+}
+
+// add adds the models of a run that want has.
+func (f *frontFigure) add(run Run, name string, mark draw.GlyphStyle, joined bool, want func(Model) bool) {
+	s := series{models: slices.DeleteFunc(run.drawn(), func(m Model) bool { return !want(m) }), mark: mark, target: run.Target != ""}
+	if len(s.models) == 0 {
+		return
+	}
+	for _, m := range s.models {
+		f.include(f.size.of(m), below(m.KL.Value, m.KL.Error))
+		f.include(f.size.of(m), m.KL.Value+m.KL.Error)
+	}
+	if joined {
+		if s.line = (draw.LineStyle{Color: mark.Color, Width: 1.3}); mark.Color == grey {
+			s.line.Width, s.line.Dashes = 0.7, []vg.Length{3, 3}
+		}
+	}
+	f.name(name, &plotter.Line{LineStyle: s.line}, &plotter.Scatter{GlyphStyle: mark})
+	f.series = append(f.series, s)
+}
+
+// manyLabels is the number of labels beyond which they hide a front.
+const manyLabels = 12
+
+// lesserPreset matches the presets of llama.cpp that give way when there are many labels.
+var lesserPreset = regexp.MustCompile(`^I?Q\d_(K_S|K_L|1|S|NL)$|^IQ[23]_(XS|M)$`)
+
+// labelled returns the models whose names stand beside them: others' files, which choose their
+// places first, presets and, for a target, all baselines.
+func (f *frontFigure) labelled() (list []Model) {
+	for _, s := range f.series {
+		for _, m := range s.models {
+			if m.Name != "" || len(m.Presets) > 0 || m.Kinds != nil && s.target {
+				list = append(list, m)
 			}
 		}
-		if len(list) == 0 {
-			return nil
-		}
-		bars, err := plotter.NewYErrorBars(list)
-		if err != nil {
-			return err
-		}
-		line, dots, err := plotter.NewLinePoints(list)
-		if err != nil {
-			return err
-		}
-		bars.Color, line.Color, line.Width = ink, ink, vg.Points(1.5)
-		dots.Color, dots.Shape, dots.Radius = ink, shape, vg.Points(2.8)
-		p.Add(bars, dots)
-		if ink == grey {
-			line.Width, line.Dashes = vg.Points(0.8), []vg.Length{vg.Points(3), vg.Points(3)}
-		}
-		if joined {
-			p.Add(line)
-		}
-		if !slices.Contains(named, name) {
-			p.Legend.Add(name, dots)
-			named = append(named, name)
-		}
-		return nil
 	}
-	uniform := func(m Model) bool { return slices.Contains(m.Kinds, "uniform") }
-	var presets plotter.XYLabels
-	last := int64(0) // size of the last preset with a label
-	for _, m := range runs[0].Models {
-		if len(runs) == 1 && len(m.Presets) > 0 && m.KL.Value > 0 && float64(m.Bytes) > 1.03*float64(last) { // else the labels would overlap
-			last = m.Bytes
-			presets.XYs = append(presets.XYs, plotter.XY{X: float64(m.Bytes) / bytes, Y: m.KL.Value})
-			presets.Labels = append(presets.Labels, m.Presets[0])
-		}
+	if list = bestOfKinds(list); len(list) > manyLabels { // runs share baselines
+		list = slices.DeleteFunc(list, func(m Model) bool { return m.Name == "" && lesserPreset.MatchString(m.label()) })
 	}
-	others := len(presets.Labels) // index of the first
-	for _, m := range runs[0].Models {
-		if m.Name != "" && m.KL.Value > 0 {
-			presets.XYs = append(presets.XYs, plotter.XY{X: float64(m.Bytes) / bytes, Y: m.KL.Value})
-			presets.Labels = append(presets.Labels, m.Name)
-		}
-	}
-	labels, err := plotter.NewLabels(presets)
-	if err != nil {
-		return fmt.Errorf("report: %w", err)
-	}
-	for i := range labels.TextStyle {
-		style := &labels.TextStyle[i]
-		style.Font.Variant, style.Font.Size, style.Color = "Sans", font.Points(8), grey
-		if i >= others {
-			style.Color = otherInk
-		}
-	}
-	labels.Offset = vg.Point{X: vg.Points(5), Y: vg.Points(2)}
-	p.Add(labels)
-	for i, run := range runs {
-		name := "paretopress"
-		if len(runs) > 1 {
-			name = run.ID
-		}
-		ink := palette[i%len(palette)]
-		err := add(run, "uniform levels", grey, draw.RingGlyph{}, true, uniform)
-		if err == nil {
-			err = add(run, "presets of "+cmp.Or(run.PresetsOf, "llama.cpp"), grey, draw.BoxGlyph{}, false, func(m Model) bool { return len(m.Presets) > 0 && !uniform(m) })
-		}
-		if err == nil {
-			err = add(run, "other baselines", grey, draw.CrossGlyph{}, false, func(m Model) bool { return m.Kinds != nil && len(m.Presets) == 0 && !uniform(m) && m.Name == "" })
-		}
-		if err == nil {
-			err = add(run, "other files", otherInk, draw.BoxGlyph{}, false, func(m Model) bool { return m.Name != "" })
-		}
-		if err == nil {
-			err = add(run, name, ink, draw.CircleGlyph{}, true, func(m Model) bool { return m.Kinds == nil && m.Parent == "" })
-		}
-		if err == nil {
-			err = add(run, name+", healed", ink, draw.PyramidGlyph{}, false, func(m Model) bool { return m.Parent != "" })
-		}
-		if err != nil {
-			return fmt.Errorf("report: run %s: %w", run.ID, err)
-		}
-	}
-	if len(named) == 0 {
-		return errors.New("report: nothing is measured yet, as after run --quick; run --resume measures")
-	}
-	p.Y.Max *= math.Pow(p.Y.Max/p.Y.Min, 0.07*float64(len(named))) // room for the legend
-	return writePlot(w, p, format)
+	slices.SortStableFunc(list, func(a, b Model) int { return cmp.Compare(len(b.Name), len(a.Name)) })
+	return list
 }
 
-// measured are points of a plot of size against KL divergence.
-type measured []point
-
-type point struct {
-	size float64
-	kl   objective.Mean
-}
-
-func (l measured) Len() int { return len(l) }
-
-func (l measured) XY(i int) (x, y float64) { return l[i].size, l[i].kl.Value }
-
-// YError returns the standard error in both directions. Below it stays less than the value, since
-// the axis is logarithmic.
-func (l measured) YError(i int) (below, above float64) {
-	return min(l[i].kl.Error, 0.9*l[i].kl.Value), l[i].kl.Error
-}
-
-// linearTicks are the default ones with as many digits as tell them apart.
-type linearTicks struct{}
-
-func (linearTicks) Ticks(low, high float64) []plot.Tick {
-	ticks := plot.DefaultTicks{}.Ticks(low, high)
-	for i, t := range ticks {
-		if t.Label != "" {
-			ticks[i].Label = strconv.FormatFloat(t.Value, 'g', 4, 64)
+// paint draws the series, the runs' own on top, and then their labels.
+func (f *frontFigure) paint(c draw.Canvas, at func(x, y float64) vg.Point) {
+	r := &room{area: c.Rectangle}
+	for _, s := range slices.Backward(f.series) {
+		var line []vg.Point
+		for i, m := range s.models {
+			x := f.size.of(m)
+			low, high := at(x, below(m.KL.Value, m.KL.Error)), at(x, m.KL.Value+m.KL.Error)
+			line = append(line, at(x, m.KL.Value))
+			c.StrokeLines(draw.LineStyle{Color: s.mark.Color, Width: 0.7}, []vg.Point{low, high})
+			c.DrawGlyph(s.mark, line[i])
+			r.take(low, high, 1)
+			r.take(line[i], line[i], s.mark.Radius+1)
+			if i > 0 && s.line.Width > 0 {
+				r.take(line[i-1], line[i], 1)
+			}
 		}
+		c.StrokeLines(s.line, line)
 	}
-	return ticks
+	for _, m := range f.labelled() {
+		var ink color.Color = color.Gray{Y: 70}
+		if m.Name != "" {
+			ink = otherInk
+		}
+		r.label(c, at(f.size.of(m), m.KL.Value), m.label(), ink)
+	}
 }

@@ -29,11 +29,13 @@ func WriteHTML(w io.Writer, runs []Run) error {
 	if err == nil {
 		err = t.Execute(w, struct {
 			Runs    []Run
+			Title   string
+			Names   []string
 			AsGood  float64
 			Licence string
 			Style   template.CSS
 			Scripts []template.JS
-		}{runs, objective.AsGood, read("LICENSE"), template.CSS(read("report.css")), []template.JS{template.JS(read("d3.min.js")), template.JS(read("plot.min.js")), template.JS(read("report.js"))}})
+		}{runs, titleOf(runs), namesOf(runs), objective.AsGood, read("LICENSE"), template.CSS(read("report.css")), []template.JS{template.JS(read("d3.min.js")), template.JS(read("plot.min.js")), template.JS(read("report.js"))}})
 	}
 	if err != nil {
 		return fmt.Errorf("report: %w", err)

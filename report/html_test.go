@@ -16,7 +16,7 @@ func example() Run {
 		return objective.Scores[objective.Mean]{KL: objective.Mean{Value: kl, Error: kl / 10}, NLL: objective.Mean{Value: 2 + kl, Error: 0.1}}
 	}
 	return Run{
-		ID: "tiny-quant", Model: "</script><b>", Target: "bpw=3", DenseBytes: 3000, Quantized: true,
+		ID: "tiny-quant", Method: "guided", Seed: 7, Tokens: 1024, Best: "a1", Model: "</script><b>", Target: "bpw=3", DenseBytes: 3000, Quantized: true,
 		Units: []Unit{{Name: "model.layers.0.mlp.down_proj", Levels: []Level{{Name: "rtn-4b-g64", Kept: 4.3, Cost: &cost}, {Name: "rtn-2b-g64", Kept: 2.3, Cost: &cost}}}},
 		Models: []Model{
 			{ID: "a1", Answer: true, Bytes: 1000, Bits: 2.3, Uniform: "b2", Levels: []int{1}, Scores: scores(0.1)},

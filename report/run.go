@@ -7,12 +7,17 @@ type Run struct {
 	ID         string  `json:"id"`                    // names the run on the command line
 	Model      string  `json:"model"`                 // name of the model
 	Target     string  `json:"target"`                // of the search; empty: the whole front
+	Method     string  `json:"method"`                // of the search
+	Variant    bool    `json:"variant,omitempty"`     // the search departs from the paper of its method
+	Seed       uint64  `json:"seed"`                  // of the search
+	Tokens     int64   `json:"tokens"`                // that the search has spent on candidates
 	Partial    bool    `json:"partial"`               // the run had not finished
 	PresetsOf  string  `json:"presets_of,omitempty"`  // runtime whose presets are among the models; empty: llama.cpp
 	DenseBytes int64   `json:"dense_bytes"`           // size of the model with 16 bits per weight
 	DenseSpeed float64 `json:"dense_speed,omitempty"` // its generated tokens a second; 0: not known
 	Device     string  `json:"device,omitempty"`      // that the speeds are forecast for
 	Quantized  bool    `json:"quantized"`             // the search chose numbers of bits
+	Sparse     bool    `json:"sparse,omitempty"`      // the search chose sparsities
 	Units      []Unit  `json:"units"`                 // in forward order of the model
 	Models     []Model `json:"models"`                // points of the front, then healed ones, then baselines
 	Trials     []Trial `json:"trials"`                // evaluations of the search, in its order
@@ -20,6 +25,8 @@ type Run struct {
 	Files      []File  `json:"files"`                 // that the run writes, from the smallest to the largest
 	Command    string  `json:"command"`               // repeats the run
 	Export     string  `json:"export"`                // writes the model with the id POINT to a file
+	// Original has the scores of the uncompressed model on held-out text; nil if there are none.
+	Original *objective.Scores[objective.Mean] `json:"original,omitempty"`
 	// Starts are the ways to run the answer within the memory that the job gives, if it does.
 	Starts []Start `json:"starts,omitempty"`
 	// Inputs are names and values, such as digests, of what the results depend on.
@@ -91,6 +98,7 @@ type Model struct {
 	Answer   bool     `json:"answer,omitempty"`   // the run ends with it: in a file or, without files, as an answer of the search
 	Bytes    int64    `json:"bytes"`              // stored size of the whole model
 	Bits     float64  `json:"bits"`               // stored bits per weight of the units
+	Sparsity float64  `json:"sparsity,omitempty"` // share of zeros in the units of a sparse run, 0 to 1
 	Speed    float64  `json:"speed,omitempty"`    // generated tokens a second; 0: not known
 	Searched bool     `json:"searched,omitempty"` // scored on the text of the search, not on held-out text
 	Uniform  string   `json:"uniform,omitempty"`  // id of the uniform baseline of the same size
@@ -112,6 +120,16 @@ type Trial struct {
 	Bytes int64   `json:"bytes"` // as in Model
 	Bits  float64 `json:"bits"`  // as in Model
 	Spent int64   `json:"spent"` // tokens of all trials up to this one
+	// Selection is nil unless it was read from the log, which only tables need.
+	Selection *Selection `json:"-"`
 	// Scores are means on the windows of this trial, in nats per token; nil if it failed.
 	objective.Scores[*float64]
+}
+
+// Selection is what a search made of a trial.
+type Selection struct {
+	Generation int // that the trial belongs to, from 0
+	// Survivor says that the candidate went on to the next stage of its generation, or was an answer
+	// of the search after its step.
+	Survivor bool
 }

@@ -97,6 +97,24 @@ func WriteSizes(w io.Writer, title string, sizes []Size) error {
 	return err
 }
 
+// measured are points of a plot of size against KL divergence.
+type measured []point
+
+type point struct {
+	size float64
+	kl   objective.Mean
+}
+
+func (l measured) Len() int { return len(l) }
+
+func (l measured) XY(i int) (x, y float64) { return l[i].size, l[i].kl.Value }
+
+// YError returns the standard error in both directions. Below it stays less than the value, since
+// the axis is logarithmic.
+func (l measured) YError(i int) (below, above float64) {
+	return min(l[i].kl.Error, 0.9*l[i].kl.Value), l[i].kl.Error
+}
+
 // sparseLogTicks marks 1, 2 and 5 times the powers of ten, written without exponents.
 // Over more than four of them it marks the powers alone.
 type sparseLogTicks struct{}

@@ -1,5 +1,5 @@
 "use strict";
-// runs has the data, as package report describes them.
+// runs has the data, as package report describes them, and names what legends call each run.
 
 const byId = id => document.getElementById(id);
 
@@ -16,10 +16,12 @@ const size = bytes => (bytes / unitBytes).toFixed(2) + " " + unit;
 const decimals = x => x > 0 ? Math.max(4, Math.ceil(-Math.log10(x))) : 4; // four, or as many as show x
 const number = x => x.toFixed(decimals(x / 10));
 const mean = m => Math.abs(m.value) < 1e-9 ? "0" : [m.value, m.stderr].map(x => x.toFixed(decimals(m.stderr))).join(" ± ");
+const perplexity = nll => [1, nll.stderr].map(x => (x * Math.exp(nll.value)).toFixed(3)).join(" ± ");
 const speeds = d3.extent(runs.flatMap(run => run.models), m => m.speed), timed = speeds[0] < speeds[1];
 const rate = speed => `${speed < 100 ? speed.toPrecision(3) : Math.round(speed)} tokens/s`;
 const bySpeed = m => timed && m.speed ? d3.interpolateViridis((m.speed - speeds[0]) / (speeds[1] - speeds[0])) : null;
 const colour = run => `var(--run${runs.indexOf(run) % 6})`;
+const nameOf = run => names[runs.indexOf(run)];
 
 // What can be chosen: the models of all runs.
 const models = runs.flatMap(run => run.models.map(m => ({...m, run})));
@@ -67,11 +69,24 @@ function scale(low, high, text) {
   return element("span", {className: "scale"}, low, bar, `${high} ${text}`);
 }
 
+// labelOf returns the name of a model in the first plot.
+function labelOf(m) {
+  if (m.kinds || runs.length === 1) return m.name ?? m.presets?.[0] ?? kind(m);
+  return nameOf(m.run) + (m.parent ? ", healed" : "");
+}
+
+// answersAndBaselines returns the models to name among several runs for one target: their answers,
+// and the best baseline of each kind.
+function answersAndBaselines(list) {
+  const best = d3.rollup(list.filter(m => m.kinds), same => d3.least(same, m => m.kl.value), labelOf);
+  return [...list.filter(m => m.answer), ...best.values()];
+}
+
 // addLabels returns marks that name models. With a target, where most have the same size, the labels
 // are gap apart on the logarithmic scale; otherwise they stand above the front, to the right.
 function addLabels(list, target, kl, gap) {
   const middle = d3.mean(d3.extent(list, m => m.bytes));
-  const text = {x: m => m.bytes / unitBytes, y: "at", text: m => m.name ?? m.presets?.[0] ?? kind(m), fill: m => m.name ? "var(--other)" : "var(--soft)", stroke: "var(--card)", strokeWidth: 4};
+  const text = {x: m => m.bytes / unitBytes, y: "at", text: labelOf, fill: m => m.name ? "var(--other)" : m.kinds ? "var(--soft)" : colour(m.run), stroke: "var(--card)", strokeWidth: 4};
   if (!target) {
     const above = {...text, y: m => m.kl.value, dy: -10}, left = m => m.name && m.bytes >= middle; // a long name would leave the plot
     return [Plot.text(list, {...above, filter: m => !left(m), dx: 7, textAnchor: "start"}), Plot.text(list, {...above, filter: left, dx: -7, textAnchor: "end"})];
@@ -103,8 +118,9 @@ function drawFront(width) {
   const points = drawn.filter(m => !m.kinds), baselines = drawn.filter(m => m.kinds && !m.name), others = drawn.filter(m => m.name);
   const shade = m => m.name ? "var(--other)" : m.kinds ? "var(--base)" : colour(m.run);
   const {y: kl, axis} = logarithmic(drawn.map(y)), height = Math.max(300, Math.min(460, width * 0.6));
-  const labelled = runs.length > 1 ? others : runs[0].target ? drawn : [...others, ...presetsWithRoom(baselines, width, height, kl)];
-  const labels = labelled.length > 0 ? addLabels(labelled, runs[0].target, kl, 18 / height * Math.log(kl.domain[1] / kl.domain[0])) : null;
+  const target = runs.every(run => run.target === runs[0].target) && runs[0].target;
+  const labelled = !target ? [...others, ...presetsWithRoom(baselines, width, height, kl)] : runs.length > 1 ? answersAndBaselines(drawn) : drawn;
+  const labels = labelled.length > 0 ? addLabels(labelled, target, kl, 18 / height * Math.log(kl.domain[1] / kl.domain[0])) : null;
   const plot = Plot.plot({
     ariaLabel: "Size against KL divergence", width, height, marginLeft: 58, marginBottom: 40, y: kl,
     x: {label: `size, ${unit}`, nice: true, ticks: width / 80},
@@ -160,20 +176,21 @@ function drawLevels(width) {
     return "";
   }
   const inner = run.units.filter(u => !run.units.some(v => v.name.startsWith(u.name + "."))); // without sub-blocks around others
-  const all = inner.flatMap(u => u.levels.map(l => l.kept)), low = run.quantized ? Math.min(...all) : 0, high = Math.max(...all);
+  const all = inner.flatMap(u => u.levels.map(l => l.kept)), low = run.quantized ? Math.min(...all) : 0, high = run.sparse ? 1 : Math.max(...all);
   const cells = inner.map(u => {
     const level = u.levels[levels[run.units.indexOf(u)]] ?? {name: "dropped with its sub-block", kept: 0};
-    const cell = {...place(u.name), level: level.name, title: `${u.name}\n${level.name}`, light: level.kept > low + 0.6 * (high - low)};
-    if (level.kept > 0) {
-      cell.value = level.kept;
-      cell.label = run.quantized ? level.kept.toFixed(1) : Math.round(100 * level.kept) + "%";
+    const value = run.sparse ? 1 - level.kept : level.kept;
+    const cell = {...place(u.name), level: level.name, title: `${u.name}\n${level.name}`, light: value > low + 0.58 * (high - low)};
+    if (level.kept > 0 || run.sparse) {
+      cell.value = value;
+      cell.label = run.quantized ? value.toFixed(1) : Math.round(Math.round(1000 * value) / 10) + "%";
     }
     return cell;
   });
   const outside = cells.filter(c => c.block === undefined);
   byId("outside").textContent = outside.map(c => `${c.part}: ${c.level}`).join(", ");
   const dropped = cells.some(c => c.value === undefined) ? "; empty: dropped" : "";
-  byId("levels-scale").replaceChildren(run.quantized ? scale(low.toFixed(1), high.toFixed(1), "bits per weight, by block" + dropped) : scale("0%", "100%", "kept, by block" + dropped));
+  byId("levels-scale").replaceChildren(run.quantized ? scale(low.toFixed(1), high.toFixed(1), "bits per weight, by block" + dropped) : scale("0%", "100%", (run.sparse ? "sparsity" : "kept") + ", by block" + dropped));
   return drawMap("What is kept of each part", cells.filter(c => c.block !== undefined), width, {domain: [low, high]});
 }
 
@@ -194,24 +211,28 @@ function drawCosts(width) {
 }
 
 // drawSearch plots the evaluations of the search in the order in which it spent its tokens.
+// Searches for targets share the plot; one for a whole front has it alone, for the colours of sizes.
 function drawSearch(width) {
-  const {run} = chosen, trials = run.trials.filter(t => t.kl > 0);
+  const {run} = chosen, shown = run.target ? runs.filter(r => r.target) : [run];
+  const trials = shown.flatMap(r => r.trials.filter(t => t.kl > 0).map(t => ({...t, run: r})));
   byId("search-section").hidden = trials.length === 0;
   if (trials.length === 0) return "";
-  const best = [...d3.rollup(trials, list => d3.least(list, t => t.kl), t => t.step).values()];
+  const best = [...d3.rollup(trials, list => d3.least(list, t => t.kl), t => `${runs.indexOf(t.run)} ${t.step}`).values()];
   const some = trials.filter((_, i) => i % Math.ceil(trials.length / 4000) === 0); // more would slow the page down
-  byId("search-note").textContent = `${run.trials.length} evaluations with ${d3.format(",")(run.trials.at(-1).spent)} tokens, on the text of the search.` +
-    (run.target && best.length > 1 ? " The line joins the best of each step." : "");
-  byId("search-scale").replaceChildren(run.target ? "" : scale(...d3.extent(trials, t => t.bytes).map(size), "size"));
+  const spent = shown.map(r => r.trials.at(-1)?.spent ?? 0);
+  byId("search-note").textContent = `${d3.sum(shown, r => r.trials.length)} evaluations with ${d3.format(",")(d3.sum(spent))} tokens, on the text of the search.` +
+    (run.target ? " A line joins the best of each step." : " The search may take the sizes in turn.") +
+    " Steps can have different windows of that text, so only points of one step compare; paretopress bench search draws the answers on held-out text.";
+  byId("search-scale").replaceChildren(...!run.target ? [scale(...d3.extent(trials, t => t.bytes).map(size), "size")] : shown.length > 1 ? shown.map(runItem) : []);
   const {y, axis} = logarithmic(trials.map(t => t.kl));
   return Plot.plot({
     ariaLabel: "KL divergence of the search's evaluations", width, height: 260, marginLeft: 58, marginBottom: 40, y,
-    x: {label: "tokens spent", tickFormat: "~s", domain: [0, run.trials.at(-1).spent], ticks: width / 90},
+    x: {label: "tokens spent", tickFormat: "~s", domain: [0, d3.max(spent)], ticks: width / 90},
     color: {scheme: "viridis"},
     marks: [
       axis,
-      run.target && best.length > 1 ? Plot.line(best, {x: "spent", y: "kl", stroke: colour(run), strokeWidth: 2}) : null,
-      Plot.dot(some, {x: "spent", y: "kl", r: 3.5, fill: run.target ? colour(run) : t => t.bytes / unitBytes}),
+      run.target ? Plot.line(best, {x: "spent", y: "kl", stroke: t => colour(t.run), strokeWidth: 2}) : null,
+      Plot.dot(some, {x: "spent", y: "kl", r: run.target ? 2.5 : 3.5, fillOpacity: run.target ? 0.5 : 1, fill: run.target ? t => colour(t.run) : t => t.bytes / unitBytes}),
       Plot.tip(some, Plot.pointer({x: "spent", y: "kl", title: t => `${t.id}, ${size(t.bytes)}\nKL ${number(t.kl)}`})),
     ],
   });
@@ -223,6 +244,7 @@ function verdict() {
   let text = `${files(chosen).length > 0 ? files(chosen).join(", ") + ": " : ""}${size(bytes)}, ${bits.toFixed(2)} bits per weight, ${Math.round(100 * bytes / chosen.run.dense_bytes)} % of the original in 16 bits: KL ${mean(kl)}`;
   if (chosen.name) text = `${chosen.name}: ${text}`;
   text += `${chosen.searched ? " on the text of the search" : ""}, which is ${chosen.closeness}.`;
+  if (!chosen.searched) text += ` Its perplexity is ${Math.exp(chosen.nll.value).toFixed(3)}${chosen.run.original ? ", the original's " + Math.exp(chosen.run.original.nll.value).toFixed(3) : ""}.`;
   if (chosen.speed) text += ` It generates about ${rate(chosen.speed)} on ${chosen.run.device ?? "the run's device"}${chosen.run.dense_speed ? ", the original " + rate(chosen.run.dense_speed) : ""}.`;
   const timing = chosen.run.files?.find(f => f.id === chosen.id)?.timing;
   if (timing) text += ` The file was measured at ${rate(timing.tokens_per_s)} on ${timing.device === chosen.run.device ? "that device" : timing.device}${timing.busy ? ", while the machine was busy" : ""}.`;
@@ -235,15 +257,20 @@ function verdict() {
 // drawTable lists all models.
 function drawTable() {
   const several = runs.length > 1;
-  const head = ["model", "size", "KL", "NLL", "same token", "bits per weight", ...timed ? ["speed"] : [], "which is", "kind", ...several ? ["run"] : []];
+  const head = ["model", "size", "KL", "NLL", "perplexity", "same token", "bits per weight", ...timed ? ["speed"] : [], "which is", "kind", ...several ? ["run"] : []];
   const alignment = i => i === 0 ? "id" : i >= head.indexOf("which is") ? "text" : "";
   const rows = models.map(m => {
     const button = element("button", {type: "button", onclick: () => choose(m)}, m.id);
-    const cells = [button, size(m.bytes), mean(m.kl), mean(m.nll), m.same_top === undefined ? "" : (100 * m.same_top).toFixed(1) + " %", m.bits.toFixed(3), ...timed ? [m.speed ? rate(m.speed) : ""] : [], m.closeness.replace(/ (to|from) the original$/, ""), described(m), ...several ? [m.run.id] : []];
+    const cells = [button, size(m.bytes), mean(m.kl), mean(m.nll), perplexity(m.nll), m.same_top === undefined ? "" : (100 * m.same_top).toFixed(1) + " %", m.bits.toFixed(3), ...timed ? [m.speed ? rate(m.speed) : ""] : [], m.closeness.replace(/ (to|from) the original$/, ""), described(m), ...several ? [nameOf(m.run)] : []];
     const row = element("tr", {className: m.kinds && !m.name ? "baseline" : ""}, ...cells.map((c, i) => element("td", {className: alignment(i)}, c)));
     m.row = row;
     return row;
   });
+  const originals = d3.rollup(runs.filter(run => run.original), same => same[0], run => `${run.model} ${mean(run.original.nll)}`);
+  for (const {original, dense_bytes, model} of originals.values()) {
+    const cells = ["original", size(dense_bytes), "0", mean(original.nll), perplexity(original.nll), "", "16.000"];
+    rows.push(element("tr", {className: "baseline"}, ...head.map((h, i) => element("td", {className: alignment(i)}, cells[i] ?? (h === "run" ? model : "")))));
+  }
   byId("table").replaceChildren(
     element("thead", {}, element("tr", {}, ...head.map((h, i) => element("th", {scope: "col", className: alignment(i)}, h)))),
     element("tbody", {}, ...rows));
@@ -272,20 +299,24 @@ function drawChecks() {
 // drawChoice fills the list of models.
 function drawChoice() {
   const options = run => models.filter(m => m.run === run).map(m => element("option", {value: models.indexOf(m)}, `${size(m.bytes)} · ${described(m)} · ${m.id}`));
-  byId("choice").replaceChildren(...runs.length > 1 ? runs.map(run => element("optgroup", {label: run.id}, ...options(run))) : options(runs[0]));
+  byId("choice").replaceChildren(...runs.length > 1 ? runs.map(run => element("optgroup", {label: nameOf(run)}, ...options(run))) : options(runs[0]));
   byId("choice").onchange = e => choose(models[e.target.value]);
 }
 
+// item returns an entry of a legend.
+function item(text, edge, fill) {
+  const mark = element("i", {});
+  mark.style.borderColor = edge;
+  mark.style.background = fill;
+  return element("span", {}, mark, text);
+}
+
+const runItem = run => item(nameOf(run), colour(run), colour(run));
+
 // drawLegend explains the marks of the first plot.
 function drawLegend() {
-  const item = (text, edge, fill) => {
-    const mark = element("i", {});
-    mark.style.borderColor = edge;
-    mark.style.background = fill;
-    return element("span", {}, mark, text);
-  };
   byId("legend").replaceChildren(
-    ...runs.map(run => item(runs.length > 1 ? run.id : "paretopress", colour(run), colour(run))),
+    ...runs.map(runItem),
     models.some(m => m.kinds && !m.name) ? item("baselines; the dashed line joins those with uniform levels", "var(--base)", "transparent") : "",
     models.some(m => m.name) ? item("other files", "var(--other)", "var(--other)") : "",
     timed ? scale(rate(speeds[0]), rate(speeds[1]), "generated") : "",
