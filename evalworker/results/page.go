@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -28,14 +29,47 @@ func ReadPage(folder string) (report.Run, error) {
 	if err != nil {
 		return report.Run{}, err
 	}
-	r, err := rundir.OpenSearch(folder)
+	r, err := openWithBaselines(folder)
 	if err != nil {
 		return report.Run{}, err
 	}
-	if _, err := ReadFinal(r, jobdir.Final); err != nil && !errors.Is(err, fs.ErrNotExist) { // for the levels of baselines
-		return report.Run{}, err
-	}
 	return page(r, front)
+}
+
+// WriteFrontCSV writes the models of a run's front, with the baselines and the original, as
+// [report.WriteCSV] does. Points without scores on held-out text have those of the search.
+func WriteFrontCSV(w io.Writer, folder string, result front.Front) error {
+	r, err := openWithBaselines(folder)
+	if err != nil {
+		return err
+	}
+	run, err := frontPage(r, result, true)
+	if err != nil {
+		return err
+	}
+	return report.WriteCSV(w, []report.Run{run})
+}
+
+// openWithBaselines opens a run with the levels that only its baselines have.
+func openWithBaselines(folder string) (*rundir.Run, error) {
+	r, err := rundir.OpenSearch(folder)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := ReadFinal(r, jobdir.Final); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return r, nil
+}
+
+// PlanOf returns the plan that an evolutionary search began with, and nil for other searches and
+// those of earlier versions.
+func PlanOf(r *rundir.Run) *search.Plan {
+	plan := new(search.Plan)
+	if durable.ReadJSON(filepath.Join(r.Folder, jobdir.Schedule), plan) != nil {
+		return nil
+	}
+	return plan
 }
 
 // ReportPath returns the path of the HTML report that every run writes into its folder.
@@ -59,17 +93,34 @@ func writePage(folder string, p report.Run) error {
 	return durable.Write(ReportPath(folder), b.Bytes())
 }
 
-// page returns what reports show of the run. The config files of the front must exist.
-func page(r *rundir.Run, front front.Front) (report.Run, error) {
-	out := report.Run{Model: r.Job.ModelName(), Target: r.Job.Target, Partial: front.Partial, DenseBytes: front.DenseBytes,
-		Quantized: r.Job.Quantizes(), Units: resultUnits(r), Inputs: dependencies(r)}
+// frontPage returns the part of a page that says which run it is of and what the run found. all
+// includes the points that have no scores on held-out text even if others have.
+func frontPage(r *rundir.Run, front front.Front, all bool) (report.Run, error) {
+	out := report.Run{Model: r.Job.ModelName(), Target: r.Job.Target, Method: front.Method, Seed: front.Seed, Tokens: front.Tokens,
+		Partial: front.Partial, DenseBytes: front.DenseBytes, Quantized: r.Job.Quantizes(), Sparse: r.Space.Kind == search.Sparsity}
+	if plan := PlanOf(r); plan != nil {
+		out.Variant = !plan.Published
+	}
+	if front.Dense != nil {
+		out.Original = &front.Dense.Scores
+	}
 	id, err := jobs.ReadID(r.Folder)
 	if out.ID = id; errors.Is(err, fs.ErrNotExist) { // the folder names the run as well
 		out.ID, err = r.Folder, nil
 	}
+	if err == nil {
+		out.Models, err = resultModels(r, front, all)
+	}
+	return out, err
+}
+
+// page returns what reports show of the run. The config files of the front must exist.
+func page(r *rundir.Run, front front.Front) (report.Run, error) {
+	out, err := frontPage(r, front, false)
 	if err != nil {
 		return out, err
 	}
+	out.Units, out.Inputs = resultUnits(r), dependencies(r)
 	if r.Job.Deployable == jobs.DeployableMLX {
 		out.PresetsOf = "MLX"
 	}
@@ -96,9 +147,6 @@ func page(r *rundir.Run, front front.Front) (report.Run, error) {
 		out.Files = append(out.Files, file)
 	}
 	if out.Command, err = r.Job.CommandLine(); err != nil {
-		return out, err
-	}
-	if out.Models, err = resultModels(r, front); err != nil {
 		return out, err
 	}
 	out.Trials, err = trials(r)
@@ -147,8 +195,9 @@ func resultUnits(r *rundir.Run) []report.Unit {
 	return units
 }
 
-// resultModels returns the points, the healed points and the baselines that have scores.
-func resultModels(r *rundir.Run, result front.Front) ([]report.Model, error) {
+// resultModels returns the points, the healed points and the baselines that have scores. Points
+// have those of the search if none has others or, with all, if they have no others.
+func resultModels(r *rundir.Run, result front.Front, all bool) ([]report.Model, error) {
 	out := []report.Model{}
 	add := func(c front.Compressed, scores *front.Measured, m report.Model) error {
 		if scores == nil {
@@ -163,14 +212,19 @@ func resultModels(r *rundir.Run, result front.Front) ([]report.Model, error) {
 		if m.Kinds == nil && !m.Searched {
 			m.Worth = result.Worth(c.Bytes, scores, m.Uniform)
 		}
-		m.Levels, err = levelsOf(r, c.Config)
+		if m.Levels, err = levelsOf(r, c.Config); err != nil {
+			return err
+		}
+		if r.Space.Kind == search.Sparsity {
+			m.Sparsity = float64(r.Space.Cost(m.Levels)) / float64(r.Space.Params())
+		}
 		out = append(out, m)
-		return err
+		return nil
 	}
 	searched := !slices.ContainsFunc(result.Points, func(p front.Point) bool { return p.HeldOut != nil })
 	for _, p := range result.Points {
-		m, scores := report.Model{Searched: searched}, p.HeldOut
-		if searched {
+		m, scores := report.Model{Searched: searched || all && p.HeldOut == nil}, p.HeldOut
+		if m.Searched {
 			scores = p.Search
 		}
 		if p.Uniform != nil {
@@ -251,7 +305,7 @@ func dependencies(r *rundir.Run) [][2]string {
 			list = append(list, x)
 		}
 	}
-	if plan := new(search.Plan); durable.ReadJSON(filepath.Join(r.Folder, jobdir.Schedule), plan) == nil { // only evolutionary searches have one
+	if plan := PlanOf(r); plan != nil {
 		list = append(list, [2]string{"search", plan.String()})
 	}
 	if p.Bank != nil {
