@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/report"
 )
 
 // quickBench is a bench command that takes as little time as possible.
@@ -112,8 +114,30 @@ func TestBenchSearch(t *testing.T) {
 	if r := call(t, env, little...); r.code != 0 || !strings.Contains(r.out, "guided") {
 		t.Errorf("a budget for the table's pick alone: exit code %d: %s", r.code, r.err)
 	}
-	o := object(t, env, args...)
-	if curves := o["curves"].([]any); len(curves) != 4 {
-		t.Errorf("%d curves of two methods with two seeds", len(curves))
+	// The settings of evolution go to evopress alone.
+	table := filepath.Join(t.TempDir(), "curves.csv")
+	args[slices.Index(args, "--methods")+1] = "guided,evopress"
+	r = call(t, env, append(args, "--offspring", "5", "--generations", "3", "--csv", table, "--json")...)
+	var c report.Comparison
+	if err := json.Unmarshal([]byte(r.out), &c); err != nil || len(c.Curves) != 4 {
+		t.Fatalf("%d curves of two methods with two seeds: %v, %s", len(c.Curves), err, r.err)
+	}
+	evolved := c.Curves[3]
+	if last := evolved.Points[len(evolved.Points)-1]; evolved.Seed != 1 || !strings.Contains(evolved.Plan, " 5 offspring") || last.Generation != 3 || last.Tokens > 3000 {
+		t.Errorf("the last curve is %+v", evolved)
+	}
+	if original := c.Baselines[len(c.Baselines)-1]; c.Uniform.KL.Value <= 0 || original.Bytes <= c.Uniform.Bytes || original.NLL.Value <= 0 {
+		t.Errorf("uniform is %+v, the original %+v", c.Uniform, original)
+	}
+	data, err := os.ReadFile(table)
+	for _, want := range []string{",evopress,1,3,", ",uniform,", ",weight-error,", ",original,"} {
+		if !strings.Contains(string(data), want) {
+			t.Errorf("the table lacks %s: %v", want, err)
+		}
+	}
+	for want, more := range map[string][]string{"not among them": {"--offspring", "5"}, "does not end in": {"--plot", "c.txt"}} {
+		if r := call(t, env, append([]string{"bench", "search", "--methods", "guided"}, more...)...); r.code != 2 || !strings.Contains(r.err, want) {
+			t.Errorf("%v: exit code %d: %s", more, r.code, r.err)
+		}
 	}
 }

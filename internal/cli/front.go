@@ -9,15 +9,20 @@ import (
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
 
 func (s *session) frontCommand() *cobra.Command {
-	return &cobra.Command{
+	var csv bool
+	cmd := &cobra.Command{
 		Use:   "front RUN",
 		Short: "Print the front of a run, from its folder",
 		Args:  exactArgs(1, "the id or the folder of a run"),
 		RunE: func(_ *cobra.Command, args []string) error {
+			if csv && s.JSON {
+				return fault.Usage("--csv and --json both print the front; give one of them")
+			}
 			folder, err := s.catalog.FindRun(args[0])
 			if err != nil {
 				return err
@@ -25,6 +30,9 @@ func (s *session) frontCommand() *cobra.Command {
 			result, err := results.ReadFrontSoFar(folder)
 			if err != nil {
 				return err
+			}
+			if csv {
+				return results.WriteFrontCSV(s.Stdout, folder, result)
 			}
 			catalog.Absolute(&result, folder)
 			if s.JSON {
@@ -43,4 +51,6 @@ func (s *session) frontCommand() *cobra.Command {
 			return nil
 		},
 	}
+	cmd.Flags().BoolVar(&csv, "csv", false, "print the points, the baselines and the original as CSV")
+	return cmd
 }

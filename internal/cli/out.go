@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/report"
 	"github.com/paretopress/paretopress/search"
 )
 
@@ -25,6 +27,37 @@ func fileIn(path, name string) string {
 		return filepath.Join(path, name)
 	}
 	return path
+}
+
+// checkFigure returns an error if a flag names a figure in no known format.
+func checkFigure(flag, name string) error {
+	if _, err := report.FormatOf(name); name != "" && err != nil {
+		return fault.BadSetting(flag, "%w", err)
+	}
+	return nil
+}
+
+// outFile is a file that a flag asks for, unless its name is empty.
+type outFile struct {
+	flag, name string
+	write      func(io.Writer) error
+}
+
+// writeOutputs writes files by [writeReport] and returns their names. One that fails does not keep
+// the others from being written.
+func writeOutputs(all ...outFile) (names []string, failed error) {
+	for _, o := range all {
+		if o.name == "" {
+			continue
+		}
+		var b bytes.Buffer
+		err := o.write(&b)
+		if err == nil {
+			err = writeReport(o.flag, o.name, b.Bytes())
+		}
+		names, failed = append(names, o.name), cmp.Or(failed, err)
+	}
+	return names, failed
 }
 
 // writeReport writes a page, a plot or a table to the path that a flag names. It replaces only what
@@ -62,6 +95,9 @@ const headBytes = 33
 func replaces(data, old []byte) bool {
 	if page := data[:min(len(data), 4096)]; bytes.Contains(page, []byte(reportTitle)) {
 		return bytes.Contains(old, []byte(reportTitle))
+	}
+	if report.IsPNGFigure(data[:min(len(data), 4096)]) { // whose height depends on what it shows
+		return report.IsPNGFigure(old)
 	}
 	return bytes.HasPrefix(old, data[:min(len(data), headBytes)])
 }

@@ -1,13 +1,14 @@
 package cli
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/ui"
@@ -16,7 +17,24 @@ import (
 )
 
 // reportFiles are the files that report is to write. Empty names stand for none.
-type reportFiles struct{ html, png, svg, csv string }
+type reportFiles struct{ html, plot, layers, png, svg, csv string }
+
+// outputs returns the files with what writes them. --png and --svg give the format of a name
+// that has no extension of a picture.
+func (to reportFiles) outputs(runs []report.Run) []outFile {
+	figure := func(flag, name, format string, write func(io.Writer, string, []report.Run) error) outFile {
+		named, _ := report.FormatOf(name)
+		return outFile{flag, name, func(w io.Writer) error { return write(w, cmp.Or(named, format), runs) }}
+	}
+	return []outFile{
+		{"--out", fileIn(to.html, "report.html"), func(w io.Writer) error { return report.WriteHTML(w, runs) }},
+		figure("--plot", to.plot, "", report.WriteFront),
+		figure("--map", to.layers, "", report.WriteMap),
+		figure("--png", fileIn(to.png, "front.png"), "png", report.WriteFront),
+		figure("--svg", fileIn(to.svg, "front.svg"), "svg", report.WriteFront),
+		{"--csv", fileIn(to.csv, "evaluations.csv"), func(w io.Writer) error { return report.WriteCSV(w, runs) }},
+	}
+}
 
 // addBaselines measures the baselines of a run that its share of time left out. A report does
 // without them if that fails, for example since the model has gone.
@@ -41,33 +59,38 @@ func (s *session) addBaselines(ctx context.Context, folder string) error {
 func (s *session) reportCommand() *cobra.Command {
 	var to reportFiles
 	var quick bool
+	var point string
 	cmd := &cobra.Command{
 		Use:   "report RUN… [FILE.gguf…]",
 		Short: "Write the results of runs as a page with plots, a picture or a table",
 		Long: `Report writes a page that needs no network: size against quality of what runs have found and of their baselines,
 the levels of every part, what these cost, the search, and the commands that repeat and export. Every run
 writes one for itself when it ends. Report first measures the baselines for which a run had no time, and front
-then shows them too. --svg and --png write the first plot alone, and --csv a table of all evaluations.
+then shows them too. --plot writes the first plot and --map the levels of every part as figures for print,
+and --csv a table of all evaluations.
 
 Other GGUF files or folders of the same model, here or on the hub (hf:owner/name/file.gguf), are measured as
 the first run measures its own, and drawn with their names.`,
 		Example: `  paretopress report my-run
   paretopress report my-run theirs-Q4_K_M.gguf hf:owner/name-GGUF/name-IQ4_XS.gguf
   paretopress report run-a run-b --out compared.html
-  paretopress report my-run --svg front.svg --csv evaluations.csv`,
+  paretopress report my-run --plot front.pdf --map layers.pdf --csv evaluations.csv`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return fault.Usage("%s takes the ids or the folders of runs; see %s --help", cmd.CommandPath(), cmd.CommandPath())
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) error { return s.report(cmd.Context(), args, to, quick) },
+		RunE: func(cmd *cobra.Command, args []string) error { return s.report(cmd.Context(), args, to, point, quick) },
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(&to.html, "out", "", "HTML file to write (default: report.html in the folder of a single run, if no other file is asked for)")
-	f.StringVar(&to.png, "png", "", "PNG file to write: size against KL")
-	f.StringVar(&to.svg, "svg", "", "SVG file to write: size against KL")
+	f.StringVar(&to.plot, "plot", "", "figure to write, .svg, .pdf or .png: size against KL")
+	f.StringVar(&to.layers, "map", "", "figure to write, .svg, .pdf or .png: the level of every part, by block")
+	f.StringVar(&point, "point", "", "model that the map shows and the page opens with: an id, or size=90MB (default: best)")
+	f.StringVar(&to.png, "png", "", "as --plot, and PNG if the name has none of its extensions")
+	f.StringVar(&to.svg, "svg", "", "as --plot, and SVG if the name has none of its extensions")
 	f.StringVar(&to.csv, "csv", "", "CSV file to write: all evaluations")
 	f.BoolVar(&quick, "quick", false, "measure no further baselines")
 	s.llamaFlag(f)
@@ -75,7 +98,23 @@ the first run measures its own, and drawn with their names.`,
 	return cmd
 }
 
-func (s *session) report(ctx context.Context, names []string, to reportFiles, quick bool) error {
+// idOfPoint returns the id of the model of a run that --point names.
+func idOfPoint(folder, point string) (string, error) {
+	result, err := front.Read(folder)
+	if err != nil {
+		return "", err
+	}
+	m, err := result.Lookup(point)
+	if err != nil {
+		return "", fault.BadSetting("point", "%w", err)
+	}
+	return m.ID, nil
+}
+
+func (s *session) report(ctx context.Context, names []string, to reportFiles, point string, quick bool) error {
+	if err := cmp.Or(checkFigure("plot", to.plot), checkFigure("map", to.layers)); err != nil {
+		return err
+	}
 	refs := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isModelFile(name) })
 	if names = slices.DeleteFunc(names, isModelFile); len(names) == 0 {
 		return fault.Usage("report draws files beside a run: name one, or compare them by paretopress check FILE… --teacher ORIGINAL")
@@ -96,6 +135,12 @@ func (s *session) report(ctx context.Context, names []string, to reportFiles, qu
 			}
 		}
 		run, err := results.ReadPage(folder)
+		if err == nil && to.csv != "" {
+			err = results.AddSelection(folder, run.Trials)
+		}
+		if err == nil && point != "" {
+			run.Best, err = idOfPoint(folder, point)
+		}
 		if err != nil {
 			return err
 		}
@@ -109,27 +154,9 @@ func (s *session) report(ctx context.Context, names []string, to reportFiles, qu
 			to.html = results.ReportPath(folder)
 		}
 	}
-	files := []string{}
-	for _, f := range []struct {
-		flag, name string
-		write      func(io.Writer) error
-	}{
-		{"--out", fileIn(to.html, "report.html"), func(w io.Writer) error { return report.WriteHTML(w, runs) }},
-		{"--png", fileIn(to.png, "front.png"), func(w io.Writer) error { return report.WriteFront(w, "png", runs) }},
-		{"--svg", fileIn(to.svg, "front.svg"), func(w io.Writer) error { return report.WriteFront(w, "svg", runs) }},
-		{"--csv", fileIn(to.csv, "evaluations.csv"), func(w io.Writer) error { return report.WriteCSV(w, runs) }},
-	} {
-		if f.name == "" {
-			continue
-		}
-		var b bytes.Buffer
-		if err := f.write(&b); err != nil {
-			return err
-		}
-		if err := writeReport(f.flag, f.name, b.Bytes()); err != nil {
-			return err
-		}
-		files = append(files, f.name)
+	files, err := writeOutputs(to.outputs(runs)...)
+	if err != nil {
+		return err
 	}
 	if s.JSON {
 		return s.PrintJSON(struct {
