@@ -34,7 +34,7 @@ func TestComparison(t *testing.T) {
 	if err := c.WritePlot(&b, "c.svg"); err != nil {
 		t.Fatal(err)
 	}
-	checkTexts(t, b.String(), "evopress", "guided", "uniform: 2.00", "OWL: 9.00 (off the scale)", "!original: 1.00e-09", "tiny at bpw=3: mean ± standard error over 2 seeds")
+	checkTexts(t, b.String(), "evopress", "guided", "uniform: 2.00", "OWL: 9.00 (off-scale)", "!original: 1.00e-09", "tiny at bpw=3: mean ± standard error over 2 seeds")
 }
 
 // TestLogTicks checks that an axis has enough numbers and not too many, however narrow or wide it is.

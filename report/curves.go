@@ -109,7 +109,7 @@ func (f *figure) addBaselines(list []Curve) {
 		y := c.Y[0]
 		name := fmt.Sprintf("%s: %#.3g", c.Name, y)
 		if y > limit {
-			f.name(name + " (off the scale)")
+			f.name(name + " (off-scale)")
 			continue
 		}
 		line := plotter.NewFunction(func(float64) float64 { return y })

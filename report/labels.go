@@ -33,7 +33,7 @@ func (r *room) free(box vg.Rectangle) bool {
 }
 
 // nearest is the distance of a label from its point, in points, where there is room.
-const nearest = 6
+const nearest = 8
 
 // place takes the free box of a size that is nearest to a point, and returns it with the spot on
 // its edge that faces the point. ok is false if there is none within two centimetres.
@@ -51,8 +51,8 @@ func (r *room) place(at, size vg.Point) (box vg.Rectangle, edge vg.Point, ok boo
 	return box, edge, false
 }
 
-// label draws the name of a point where it covers nothing, with a line to the point if that is not
-// next to it. Without such a place it draws nothing.
+// label draws the name of a point where it covers nothing, with a line to the point, since others
+// may be as near. Without such a place it draws nothing.
 func (r *room) label(c draw.Canvas, at vg.Point, name string, ink color.Color) {
 	style := sans(labelSize)
 	style.Color = ink
@@ -62,9 +62,7 @@ func (r *room) label(c draw.Canvas, at vg.Point, name string, ink color.Color) {
 	}
 	c.FillText(style, box.Min.Add(box.Size().Scale(0.5)), name)
 	way := edge.Sub(at)
-	if distance := vg.Length(math.Hypot(float64(way.X), float64(way.Y))); distance > nearest+1 {
-		from := at.Add(way.Scale(4 / distance))
-		c.StrokeLines(draw.LineStyle{Color: ink, Width: 0.3}, []vg.Point{from, edge})
-		r.take(from, edge, 0.5)
-	}
+	from := at.Add(way.Scale(3 / vg.Length(math.Hypot(float64(way.X), float64(way.Y)))))
+	c.StrokeLines(draw.LineStyle{Color: ink, Width: 0.3}, []vg.Point{from, edge})
+	r.take(from, edge, 0.5)
 }
