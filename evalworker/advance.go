@@ -41,7 +41,7 @@ const maxBatches = 1900
 // returns the reason as an error.
 //
 // The candidates are divided into batches according to the speed of the last step. The division
-// does not affect results.
+// does not affect results. A last batch may hold the trial of the search's [rundir.Monitor].
 func (w *Workbench) Advance(ctx context.Context, in payload.AdvanceInput, report Reporter) (payload.AdvanceResult, error) {
 	out := payload.AdvanceResult{Step: in.Step}
 	r, err := rundir.OpenSearch(in.Folder)
@@ -88,17 +88,25 @@ func (w *Workbench) Advance(ctx context.Context, in payload.AdvanceInput, report
 	}
 	progress := optimizer.Progress()
 	out.Tokens, out.Generation, out.Stage = progress.Tokens, progress.Generation, progress.Stage
-	if out.Best = progress.Best; math.IsNaN(out.Best) || math.IsInf(out.Best, 0) {
-		out.Best = 0
+	monitor := r.Observe(last.Monitor, part)
+	if out.Best, out.Asked = monitor.Best, int64(len(trials)); r.Job.Target == "" {
+		out.BestBytes = monitor.BestBytes
 	}
 	if in.Step >= 0 {
 		archive, err := w.history(r, last, part)
 		if err != nil {
 			return out, err
 		}
+		out.Asked += int64(archive.Len())
 		for _, e := range archive.Finalists(payload.FrontRows) {
 			out.Front = append(out.Front, frontRow(r, e))
 		}
+		// Others might need levels that the search never builds.
+		scored := slices.DeleteFunc(progress.Incumbents, func(c search.Candidate) bool { return archive.Stage(r.Phenotype(c)) < 0 })
+		monitor = r.Watch(monitor, scored, out.Tokens, in.Budget)
+	}
+	if next.Trials != nil {
+		monitor = next.Monitor
 	}
 	if len(trials) == 0 {
 		if out.Done, out.Ended = true, progress.Ended; in.Step < 0 {
@@ -109,7 +117,10 @@ func (w *Workbench) Advance(ctx context.Context, in payload.AdvanceInput, report
 	out.Step++
 	out.Ask, out.Candidates, out.Machines = rundir.StepFile(out.Step), len(trials), w.Machines()
 	out.Batches = batches(r, trials, medianTokenSeconds(last), w.host.Workers(r))
-	if out.Build, err = w.host.BlocksFor(r, trials); err != nil {
+	if monitor.Trials() != nil { // see [rundir.Run.ReadAsk]
+		out.Batches = append(out.Batches, [2]int{len(trials), len(trials) + 1})
+	}
+	if out.Build, err = w.host.BlocksFor(r, slices.Concat(trials, monitor.Trials())); err != nil {
 		return out, err
 	}
 	if next.Trials != nil {
@@ -119,7 +130,7 @@ func (w *Workbench) Advance(ctx context.Context, in payload.AdvanceInput, report
 	if err != nil {
 		return out, err
 	}
-	return out, durable.PublishJSON(r.Folder, out.Ask, rundir.LogEntry{Step: out.Step, State: state, Ask: rundir.Ask{Part: rundir.PartSearch, Trials: trials}})
+	return out, durable.PublishJSON(r.Folder, out.Ask, rundir.LogEntry{Step: out.Step, State: state, Ask: rundir.Ask{Part: rundir.PartSearch, Trials: trials, Monitor: monitor}})
 }
 
 // allFailed returns an error if none of the step's candidates could be scored, with the reason of

@@ -199,8 +199,12 @@ func (p *pipeline) bank(ctx workflow.Context) error {
 func (p *pipeline) searchAll(ctx workflow.Context) (payload.State, error) {
 	// The last step of the log may not be scored yet: ask for it again, which changes nothing.
 	st := payload.State{Step: max(p.status.Prepared.Step-1, -1)}
+	run := p.in
+	if run.Refine && run.Time > 0 {
+		run.Time = max(1, run.Time/payload.SearchShare)
+	}
 	for {
-		st.Control = p.control
+		st.Control, st.Time = p.control, run.Time
 		p.status.Search = &st
 		if err := p.enter(ctx, payload.PhaseSearch); err != nil {
 			return st, err
@@ -210,10 +214,6 @@ func (p *pipeline) searchAll(ctx workflow.Context) (payload.State, error) {
 			o.TypedSearchAttributes = temporal.NewSearchAttributes(AttributeModel.ValueSet(p.in.Model), AttributePhase.ValueSet(payload.PhaseSearch))
 		}
 		p.sent = st.Control.Seq
-		run := p.in
-		if run.Refine && run.Time > 0 {
-			run.Time = max(1, run.Time/payload.SearchShare)
-		}
 		var res payload.SearchResult
 		err := child(ctx, o, WorkflowSearch, payload.SearchInput{Run: run, State: st}, &res, func(f workflow.ChildWorkflowFuture) { p.child = f })
 		p.child = nil

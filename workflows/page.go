@@ -2,6 +2,7 @@ package workflows
 
 import (
 	"fmt"
+	"net/url"
 	"strings"
 
 	"go.temporal.io/sdk/workflow"
@@ -11,6 +12,16 @@ import (
 )
 
 // The Temporal UI shows the pages below, in Markdown, as a workflow's current details.
+
+// PagePath returns the path of a workflow's page below the root of the UI. With the id of an
+// execution it leads to the tab that shows the page, with "" to the first tab of the latest one.
+func PagePath(namespace, id, execution string) string {
+	path := fmt.Sprintf("namespaces/%s/workflows/%s", namespace, url.PathEscape(id))
+	if execution != "" {
+		path += "/" + execution + "/user-metadata"
+	}
+	return path
+}
 
 // setPage sets the page of a workflow. A page that cannot be written leaves the last one: a panic
 // would block the workflow, whose work does not depend on it.
@@ -43,7 +54,7 @@ func runPage(in payload.RunInput, s payload.Status) string {
 		}
 	}
 	if s.Search != nil {
-		b.WriteString("- search: workflow `" + SearchID(in.ID) + "`, " + counters(s) + "\n")
+		b.WriteString("- search: " + s.Search.Line(s.Budget) + " (workflow `" + SearchID(in.ID) + "`)\n")
 	}
 	for _, r := range s.Refinings {
 		b.WriteString("- refining: " + r.String() + "\n")
@@ -74,7 +85,7 @@ func runPage(in payload.RunInput, s payload.Status) string {
 
 // searchPage returns the page of a search.
 func searchPage(s payload.Status) string {
-	return fmt.Sprintf("%s\n\n%s\n\n%s", phaseLine(s), counters(s), frontTable(s.Front()))
+	return fmt.Sprintf("%s\n\n%s\n\n%s", phaseLine(s), s.Search.Line(s.Budget), frontTable(s.Front()))
 }
 
 // bankPage returns the page of a bank that is being built.
@@ -117,25 +128,8 @@ func phases(s payload.Status, names ...string) string {
 	return line
 }
 
-// counters formats the progress of the search.
-func counters(s payload.Status) string {
-	st := s.Search
-	text := fmt.Sprintf("generation %d, step %d, %d candidates", st.Generation, st.Step+1, st.Candidates)
-	if st.Failed > 0 {
-		text += fmt.Sprintf(" (%d failed)", st.Failed)
-	}
-	text += fmt.Sprintf(", %d of %d tokens", st.Tokens, s.Budget)
-	if s.Budget > 0 {
-		text += fmt.Sprintf(" (%d %%)", int(100*float64(st.Tokens)/float64(s.Budget)))
-	}
-	if len(st.Front) > 0 {
-		text += fmt.Sprintf(", best %.4f", st.Best)
-	}
-	if st.Ended != "" {
-		text += "; " + st.Ended
-	}
-	return text
-}
+// searchedNote keeps readers from comparing the scores in a table with each other, or with the best.
+const searchedNote = "\nKL and NLL are on the windows that each point was last compared on.\n"
 
 // frontTable returns the front as a Markdown table, with held-out columns if any point has held-out
 // scores.
@@ -180,7 +174,7 @@ func frontTable(rows []payload.FrontRow) string {
 		}
 		b.WriteString(fmt.Sprintf(" `%s` |\n", r.ID[:min(len(r.ID), 12)]))
 	}
-	return b.String()
+	return b.String() + searchedNote
 }
 
 // heldOutCells returns the cells of a row's held-out scores.

@@ -43,14 +43,14 @@ prepare → bank → **search** → finalists → report → done · **paused**
 - model: SmolLM2 llama, 269.00 MB in 16 bits
 - space: 210 modules x 5 levels
 - bank: 1050 levels of 210 units, 80.00 MB, 3 reused
-- search: workflow `+"`r1/search`"+`, generation 4, step 12, 300 candidates (1 failed), 250 of 1000 tokens (25 %), best 0.1234
+- search: 25 %, 250 of 1000 tokens, best KL 0.123 on fixed windows, 300 candidates (1 failed), generation 4 (workflow `+"`r1/search`"+`)
 - folder: `+"`/runs/r1`"+`
 
 | size | bits/weight | KL | NLL | id |
 |---:|---:|---:|---:|---|
 | 90.00 MB | 3.063 | 0.1235 | 3.1235 | `+"`000000000000`"+` |
 | 90.00 MB | 3.063 | 0.1235 | 3.1235 | `+"`000000000000`"+` |
-`, runPage(in, s))
+`+searchedNote, runPage(in, s))
 }
 
 func TestHealingOnPage(t *testing.T) {
@@ -66,11 +66,11 @@ func TestFrontTableWithHeldOutNumbers(t *testing.T) {
 |---:|---:|---:|---:|---:|---:|---:|---|
 | 90.00 MB | 3.063 | 0.1235 | 3.1235 | 3.2000 ± 0.0100 | 3.4000 | +0.2000 ± 0.0150 | `+"`000000000000`"+` |
 | 90.00 MB | 3.063 | 0.1235 | 3.1235 |  |  |  | `+"`000000000000`"+` |
-`, frontTable(list))
+`+searchedNote, frontTable(list))
 }
 
 func TestFrontTableIsBounded(t *testing.T) {
-	require.Equal(t, payload.FrontRows+2, strings.Count(frontTable(rows(50, false)), "\n"))
+	require.Equal(t, payload.FrontRows+2, strings.Count(frontTable(rows(50, false)), "|\n"))
 	require.Equal(t, "no front yet\n", frontTable(nil))
 }
 
@@ -114,14 +114,14 @@ func TestSubnetsPage(t *testing.T) {
 	in := payload.SubnetsInput{Folder: "/runs/n1", Model: "SmolLM2", Seed: 7}
 	s := payload.Status{Phase: "tune", Subnets: &payload.Subnets{At: 2, Steps: []payload.SubnetsStep{
 		{Name: "sorted", Does: "a model", Done: true}, {Name: "first", Does: "a search", Done: true, Run: &payload.RunInput{ID: "n1-first"}},
-		{Name: "tune", Does: "a training", Training: &payload.FinetuneInput{ID: "n1-tune"}}, {Name: "tuned", Does: "a model"}}}}
+		{Name: "tune", Does: "a training", Training: &payload.FinetuneInput{ID: "n1-tune"}, Execution: "e1"}, {Name: "tuned", Does: "a model"}}}}
 	page := `**SmolLM2** · subnetworks · seed 7
 
 | step | | | workflow |
 |---|---|---|---|
 | sorted | a model | done |  |
 | first | a search | done | [n1-first](namespaces/default/workflows/n1-first) |
-| **tune** | a training | at work | [n1-tune](namespaces/default/workflows/n1-tune) |
+| **tune** | a training | at work | [n1-tune](namespaces/default/workflows/n1-tune/e1/user-metadata) |
 | tuned | a model |  |  |
 
 - folder: ` + "`/runs/n1`\n"

@@ -22,7 +22,7 @@ func Search(ctx workflow.Context, in payload.SearchInput) (payload.SearchResult,
 		paused:  func() bool { return s.st.Control.Paused },
 		stopped: func() bool { return s.st.Control.Stop || s.late },
 	}
-	if s.st.Started.IsZero() {
+	if s.st.Time = in.Run.Time; s.st.Started.IsZero() {
 		s.st.Started = workflow.Now(ctx)
 	}
 	if in.Run.Time > 0 {
@@ -108,8 +108,7 @@ func (s *searcher) loop(ctx workflow.Context) (more bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		s.take(adv)
-		if err := s.publish(ctx); err != nil {
+		if err := s.take(ctx, adv); err != nil {
 			return false, err
 		}
 		if adv.Done {
@@ -145,13 +144,14 @@ func (s *searcher) loop(ctx workflow.Context) (more bool, err error) {
 	}
 }
 
-// take records what Advance reports about the search.
-func (s *searcher) take(adv payload.AdvanceResult) {
-	s.st.Generation, s.st.Stage = adv.Generation, adv.Stage
-	s.st.Tokens, s.st.Best, s.st.Ended = adv.Tokens, adv.Best, adv.Ended
-	s.st.Candidates += int64(adv.Candidates)
-	s.st.Machines = adv.Machines
-	s.st.Front = adv.Front[:min(len(adv.Front), payload.FrontRows)]
+// take records what Advance reports about the search, and publishes it.
+func (s *searcher) take(ctx workflow.Context, adv payload.AdvanceResult) error {
+	// The run must not go on showing nothing for a whole step of a search that was resumed.
+	if s.st.Steps == 0 && adv.Tokens > 0 && workflow.GetVersion(ctx, "a resumed search reports at once", workflow.DefaultVersion, 1) == 1 {
+		s.st.Reported = time.Time{}
+	}
+	s.st.Take(adv, workflow.Now(ctx).Sub(s.st.Started))
+	return s.publish(ctx)
 }
 
 // publish updates the page in the UI and, less often, the search attributes and the run. The time
@@ -195,7 +195,10 @@ func upsert(ctx workflow.Context, in payload.RunInput, phase string, st *payload
 	}
 	u := []temporal.SearchAttributeUpdate{AttributePhase.ValueSet(phase)}
 	if st != nil && len(st.Front) > 0 {
-		u = append(u, AttributeGeneration.ValueSet(int64(st.Generation)), AttributeBest.ValueSet(st.Best))
+		u = append(u, AttributeGeneration.ValueSet(int64(st.Generation)))
+	}
+	if st != nil && st.Best > 0 {
+		u = append(u, AttributeBest.ValueSet(st.Best))
 	}
 	return workflow.UpsertTypedSearchAttributes(ctx, u...)
 }

@@ -37,7 +37,7 @@ func Subnets(ctx workflow.Context, in payload.SubnetsInput) (payload.SubnetsResu
 		if err := s.enter(ctx, step.Name); err != nil {
 			return out, err
 		}
-		stopped, err := s.carryOut(ctx, *step)
+		stopped, err := s.carryOut(ctx, step)
 		if err != nil {
 			return out, err
 		}
@@ -58,23 +58,29 @@ type subnets struct {
 }
 
 // carryOut does a step and reports whether the user stopped it.
-func (s *subnets) carryOut(ctx workflow.Context, step payload.SubnetsStep) (stopped bool, err error) {
+func (s *subnets) carryOut(ctx workflow.Context, step *payload.SubnetsStep) (stopped bool, err error) {
 	o := workflow.ChildWorkflowOptions{WorkflowID: step.Flow(), StaticSummary: step.Does}
 	if s.in.Attributes {
 		o.TypedSearchAttributes = temporal.NewSearchAttributes(AttributeModel.ValueSet(s.in.Model), AttributePhase.ValueSet(payload.PhasePrepare))
+	}
+	started := func(f workflow.ChildWorkflowFuture) {
+		var e workflow.Execution
+		_ = f.GetChildWorkflowExecution().Get(ctx, &e) // without it, the link leads to another tab
+		step.Execution = e.RunID
+		s.show(ctx)
 	}
 	switch {
 	case step.Run != nil:
 		in := *step.Run
 		in.Tuning, in.Attributes = s.in.Tuning, s.in.Attributes
 		var out payload.RunResult
-		err = child(ctx, o, WorkflowCompress, in, &out, nil)
+		err = child(ctx, o, WorkflowCompress, in, &out, started)
 		return out.Stopped, err
 	case step.Training != nil:
 		in := *step.Training
 		in.Tuning, in.Attributes = s.in.Tuning, s.in.Attributes
 		var out payload.FinishFinetuneResult
-		err = child(ctx, o, WorkflowFinetune, in, &out, nil)
+		err = child(ctx, o, WorkflowFinetune, in, &out, started)
 		return err == nil && out.Steps < in.Steps, err
 	}
 	_, err = do[payload.MakeModelResult](ctx, s.in.Tuning, ActivityMakeModel, step.Does, payload.MakeModelInput{Folder: s.in.Folder, Step: step.Name})
@@ -84,11 +90,16 @@ func (s *subnets) carryOut(ctx workflow.Context, step payload.SubnetsStep) (stop
 // enter begins a phase, which has the name of its step, and publishes it.
 func (s *subnets) enter(ctx workflow.Context, phase string) error {
 	s.phase = phase
-	setPage(ctx, func() string { return subnetsPage(s.in, s.status(), workflow.GetInfo(ctx).Namespace) })
+	s.show(ctx)
 	if !s.in.Attributes {
 		return nil
 	}
 	return workflow.UpsertTypedSearchAttributes(ctx, AttributePhase.ValueSet(phase))
+}
+
+// show updates the page in the UI.
+func (s *subnets) show(ctx workflow.Context) {
+	setPage(ctx, func() string { return subnetsPage(s.in, s.status(), workflow.GetInfo(ctx).Namespace) })
 }
 
 // status returns the present status.
@@ -115,7 +126,7 @@ func subnetsPage(in payload.SubnetsInput, st payload.Status, namespace string) s
 				state = "stopped by the user"
 			}
 			if flow != "" {
-				flow = fmt.Sprintf("[%s](namespaces/%s/workflows/%s)", flow, namespace, flow)
+				flow = fmt.Sprintf("[%s](%s)", flow, PagePath(namespace, flow, s.Execution))
 			}
 			b.WriteString(fmt.Sprintf("| %s | %s | %s | %s |\n", name, s.Does, state, flow))
 		}

@@ -25,6 +25,8 @@ type Ask struct {
 	Beside map[string][]search.Choice `json:"beside,omitempty"`
 	// Refined has the banks of the candidates that are scored in their refined form, by phenotype.
 	Refined map[string]bank.Header `json:"refined,omitempty"`
+	// Monitor is that of a step of the search.
+	Monitor Monitor `json:"monitor,omitzero"`
 }
 
 // LogEntry is a file of the log: the trials that the optimiser asked for, and its state after
@@ -65,7 +67,7 @@ func LastStep(folder string) (int, error) {
 }
 
 // ReadAsk reads an ask from a file of the log or from final.json, and gives the run the levels that
-// only its candidates have.
+// only its candidates have. The trial of its monitor comes last.
 func (r *Run) ReadAsk(name string) (Ask, error) {
 	var a Ask
 	if !filepath.IsLocal(filepath.FromSlash(name)) {
@@ -74,6 +76,7 @@ func (r *Run) ReadAsk(name string) (Ask, error) {
 	if err := durable.ReadJSON(filepath.Join(r.Folder, filepath.FromSlash(name)), &a); err != nil {
 		return a, err
 	}
+	a.Trials = append(a.Trials, a.Monitor.Trials()...)
 	return a, r.Widen(a.Beside)
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -378,18 +377,23 @@ func (ln *Launcher) namespaceOr(def string) string {
 	return def
 }
 
-// RunURL returns the URL of a run's page in the Temporal UI, or "" if the UI's address is not
+// RunURL returns the URL of a job's page in the Temporal UI, or "" if the UI's address is not
 // known.
 func (b *Backend) RunURL(id string) string {
 	if b.ui == "" {
 		return ""
 	}
-	return RunURL(b.ui, b.Namespace, id)
+	return b.RunURLAt(b.ui, id)
 }
 
-// RunURL returns the URL of a run's page in the UI at the address ui.
-func RunURL(ui, namespace, id string) string {
-	return fmt.Sprintf("%s/namespaces/%s/workflows/%s", ui, namespace, url.PathEscape(id))
+// RunURLAt returns the URL of a job's page in the UI at the address ui. It opens the tab with the
+// progress, which the UI only has below the id of an execution; if the server does not name that,
+// it opens the first tab.
+func (b *Backend) RunURLAt(ui, id string) string {
+	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
+	defer cancel()
+	d, _ := b.Client.DescribeWorkflowExecution(ctx, id, "") // nil with an error
+	return ui + "/" + workflows.PagePath(b.Namespace, id, d.GetWorkflowExecutionInfo().GetExecution().GetRunId())
 }
 
 // environment looks variables up in the injected environment.

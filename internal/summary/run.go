@@ -96,7 +96,7 @@ func (pr *Printer) lastingURL(b *launch.Backend, id string) string {
 	case b == nil || pr.JSON && b.Embedded(): // programs take it for one that answers
 		return ""
 	case b.Embedded(): // this server is about to stop; the next one listens on the default port
-		return launch.RunURL(fmt.Sprintf("http://127.0.0.1:%d", DefaultUIPort), b.Namespace, id)
+		return b.RunURLAt(fmt.Sprintf("http://127.0.0.1:%d", DefaultUIPort), id)
 	}
 	return b.RunURL(id)
 }

@@ -76,7 +76,7 @@ func (pr *Printer) PrintStatus(b *launch.Backend, id string, st payload.Status) 
 		pr.Printf("model   %s\nspace   %s\n", p.Model, p.SpaceText)
 	}
 	if q := st.Search; q != nil {
-		pr.Printf("search  generation %d %s, %s of %s tokens, best %.4f\n", q.Generation, q.Stage, ui.Count(q.Tokens), ui.Count(st.Budget), q.Best)
+		pr.Printf("search  %s\n", q.Line(st.Budget))
 	}
 	if h := st.Healing; h != nil {
 		pr.Printf("heal    %s", h)

@@ -270,7 +270,7 @@ func (t *task) numbers(now time.Time) string {
 	}
 	s := Count(t.done) + " " + t.unit
 	if t.total > 0 {
-		s = fmt.Sprintf("%3d%%", 100*min(t.done, t.total)/t.total)
+		s = fmt.Sprintf("%3d%%", payload.Progress{Done: t.done, Total: t.total}.Percent())
 		if t.unit != "" {
 			s += fmt.Sprintf(" %s/%s %s", Count(t.done), Count(t.total), t.unit)
 		}
@@ -281,8 +281,8 @@ func (t *task) numbers(now time.Time) string {
 	}
 	if new, took := t.done-t.first, t.moved.Sub(t.since); new >= least && took > time.Second {
 		rate := float64(new) / took.Seconds()
-		if t.unit == "" {
-			// of several kinds of work
+		if t.unit == "" || t.unit == "seconds" {
+			// of several kinds of work, or of the clock
 		} else if rate < 10 {
 			s += fmt.Sprintf(" %.2g/s", rate)
 		} else {

@@ -99,7 +99,7 @@ func TestWaitingProgress(t *testing.T) {
 	st.Pending = []payload.Pending{queued}
 	p.Show(st)
 	want := "prepare    begun\nprepare    waits for a worker\nprepare    waits for a worker\nprepare    waits for a worker\nprepare      0% 0/1 files  opening the model\n" +
-		"prepare    done in 2m40s\nsearch       0%  waits for a worker\n"
+		"prepare    done in 2m40s\nsearch       0% 0/100 tokens  waits for a worker\n"
 	if out.String() != want {
 		t.Errorf("got\n%swant\n%s", out.String(), want)
 	}

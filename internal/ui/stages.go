@@ -7,21 +7,21 @@ import (
 	"strings"
 	"time"
 
-	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/report"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
-// A run has two bars: one until its first file is there, or its search begins, and one from then
-// until everything is done. Each joins stages of which nobody knows beforehand how long they take.
+// A run has a bar until its first file is there, one for its search, and one from then until
+// everything is done. The search's is [payload.State.Progress], as everywhere else. The other two
+// join stages of which nobody knows beforehand how long they take.
 
-// Labels of the two bars.
+// Labels of the bars.
 const (
-	toFile = "prepare"
-	toEnd  = "search"
-
-	checking = "check" // a third, if the run checks its files
+	toFile    = "prepare"
+	searching = "search"
+	toEnd     = "finish"
+	checking  = "check" // if the run checks its files
 )
 
 // stage is a part of the work behind a bar.
@@ -49,11 +49,9 @@ var fileStages = []stage{
 	stageFile:   {"writing the file", 6},
 }
 
-// Stages from there to the end.
+// Stages from the end of the search to the end of the run.
 const (
-	stageBegin = iota // the first candidates, after which many searches end
-	stageSearch
-	stageBetter
+	stageBetter = iota
 	stageRefine
 	stageAnswers
 	stageBaselines
@@ -62,8 +60,6 @@ const (
 )
 
 var endStages = []stage{
-	stageBegin:     {"building levels", 25},
-	stageSearch:    {"searching", 45},
 	stageBetter:    {"writing the file", 1},
 	stageRefine:    {"refining", 0}, // see refineWeight
 	stageAnswers:   {"measuring the result", 8},
@@ -139,6 +135,9 @@ func (p *Progress) drawRun(st payload.Status, trouble string) {
 		return
 	}
 	p.Finish(toFile, "")
+	if st.Phase != payload.PhaseSearch {
+		p.Finish(searching, "")
+	}
 	p.sayRefinings(st)
 	p.sayFiles(st)
 	if st.Search != nil { // or the first file was all that was asked for
@@ -153,6 +152,10 @@ func (p *Progress) drawRun(st payload.Status, trouble string) {
 	if between {
 		return
 	}
+	if st.Phase == payload.PhaseSearch {
+		p.drawSearch(st, trouble)
+		return
+	}
 	stages := slices.Clone(endStages)
 	if st.Heals {
 		stages[stageHeal].weight = healWeight
@@ -165,13 +168,27 @@ func (p *Progress) drawRun(st payload.Status, trouble string) {
 	}
 	at, part, note := endStage(st, p.now())
 	p.reportStage(toEnd, stages, at, part, cmp.Or(trouble, note))
-	if st.Phase == payload.PhaseSearch {
-		var places []report.Place
-		for _, row := range st.Search.Front {
-			places = append(places, report.Place{Bytes: row.Bytes, KL: row.KL})
+}
+
+// drawSearch displays the progress of a search and its front.
+func (p *Progress) drawSearch(st payload.Status, trouble string) {
+	now := st.Search.Progress(st.Budget)
+	if _, counted := partOf(st.Pending); st.Search.Tokens == 0 { // the first step may be the only one
+		if now.Note += counted; busy(st, workflows.ActivityBuildLevels) {
+			now.Note = fileStages[stageLevels].does + counted
 		}
-		p.showFront(places)
 	}
+	p.Report(searching, now.Unit, now.Done, now.Total, cmp.Or(trouble, now.Note))
+	var places []report.Place
+	for _, row := range st.Search.Front {
+		places = append(places, report.Place{Bytes: row.Bytes, KL: row.KL})
+	}
+	p.showFront(places)
+}
+
+// busy reports whether a run has an unfinished activity of a name.
+func busy(st payload.Status, activity string) bool {
+	return slices.ContainsFunc(st.Pending, func(a payload.Pending) bool { return a.Activity == activity })
 }
 
 // drawCheck displays the last step of a run. Its parts count in different units, so only the note
@@ -191,9 +208,6 @@ func (p *Progress) drawCheck(st payload.Status, trouble string) {
 // done, and a note.
 func fileStage(st payload.Status) (at int, part float64, note string) {
 	part, counted := partOf(st.Pending)
-	busy := func(activity string) bool {
-		return slices.ContainsFunc(st.Pending, func(a payload.Pending) bool { return a.Activity == activity })
-	}
 	switch {
 	case st.Phase == payload.PhasePrepare:
 		for _, a := range st.Pending {
@@ -205,9 +219,9 @@ func fileStage(st payload.Status) (at int, part float64, note string) {
 		return stageOpen, 0, note
 	case st.Phase == payload.PhaseWrite || st.Pick != nil:
 		return stageFile, part, ""
-	case busy(workflows.ActivityMeasureCosts):
+	case busy(st, workflows.ActivityMeasureCosts):
 		at = stagePrices
-	case busy(workflows.ActivityPick):
+	case busy(st, workflows.ActivityPick):
 		at = stageLevels
 	default:
 		at = stageInputs
@@ -222,35 +236,11 @@ func fileStage(st payload.Status) (at int, part float64, note string) {
 	return at, part, note
 }
 
-// endStage is like [fileStage] for the stages between the first file and the end of the run.
+// endStage is like [fileStage] for the stages between the search and the end of the run.
 func endStage(st payload.Status, now time.Time) (at int, part float64, note string) {
 	part, counted := partOf(st.Pending)
-	building := slices.ContainsFunc(st.Pending, func(a payload.Pending) bool { return a.Activity == workflows.ActivityBuildLevels })
-	round := roundOf(st, building)
+	round := roundOf(st)
 	switch st.Phase {
-	case payload.PhaseSearch:
-		q := st.Search
-		if q.Tokens == 0 && building {
-			return stageBegin, round, endStages[stageBegin].does + counted
-		}
-		part = 0
-		if budget := budgetOf(st); budget > 0 {
-			part = float64(q.Tokens) / float64(budget)
-		}
-		if st.Time > 0 && !q.Started.IsZero() {
-			part = max(part, now.Sub(q.Started).Seconds()/st.Time.Seconds())
-		}
-		note = fmt.Sprintf("searching, generation %d", q.Generation)
-		if q.Stage != "" {
-			note += " " + q.Stage
-		}
-		if q.Best > 0 {
-			note += ", best KL " + Small(q.Best)
-		}
-		if q.Tokens == 0 {
-			return stageBegin, round, note + counted
-		}
-		return stageSearch, part, note
 	case payload.PhaseRefine:
 		return refineStage(st, now)
 	case payload.PhaseFinalists:
@@ -270,9 +260,9 @@ func endStage(st payload.Status, now time.Time) (at int, part float64, note stri
 
 // roundOf returns which part is done of what some candidates take: their levels are built, and then
 // they are scored in batches.
-func roundOf(st payload.Status, building bool) float64 {
+func roundOf(st payload.Status) float64 {
 	const build = 0.4 // of the time, if there is anything to build
-	if building {
+	if busy(st, workflows.ActivityBuildLevels) {
 		part, _ := partOf(st.Pending)
 		return build * part
 	}
@@ -363,14 +353,6 @@ func partOf(list []payload.Pending) (part float64, text string) {
 	return float64(done) / float64(total), fmt.Sprintf(", %s of %s %s", Count(done), Count(total), unit)
 }
 
-// budgetOf returns the budget of a search, 0 if it has none.
-func budgetOf(st payload.Status) int64 {
-	if st.Budget >= jobs.NoBudget {
-		return 0
-	}
-	return st.Budget
-}
-
 // sayModel names the model and the space of a run once they are known.
 func (p *Progress) sayModel(st payload.Status) {
 	if st.Prepared == nil || p.model {
@@ -380,7 +362,7 @@ func (p *Progress) sayModel(st payload.Status) {
 	p.Say("model   %s; %s", st.Prepared.Model, st.Prepared.SpaceText)
 }
 
-// sayEnd says once why a search has ended, of which measuring its result is a part to the user.
+// sayEnd says once why a search has ended.
 func (p *Progress) sayEnd(st payload.Status) {
 	if st.Phase == payload.PhaseSearch || p.ended {
 		return

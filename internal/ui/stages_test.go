@@ -19,9 +19,10 @@ func at(st payload.Status, phase, activity string, done, total int64, unit strin
 	return st
 }
 
-// TestRunHasTwoBars follows a run from its start to its end: the first bar ends with the file and
-// the second with the run, neither goes back, and neither is full before its end.
-func TestRunHasTwoBars(t *testing.T) {
+// TestBarsOfRun follows a run from its start to its end: the first bar ends with the file and the
+// last with the run, none goes back, and none is full before its end. The search's has the numbers
+// that the Temporal UI has.
+func TestBarsOfRun(t *testing.T) {
 	var begun, picked, searched, measured payload.Status
 	picked.Pick = &payload.PickResult{}
 	searched.Search, searched.Budget, searched.Files = &payload.State{}, 1000, []payload.File{{Path: "/m.gguf", ID: "a", Bytes: 2e6}}
@@ -30,7 +31,7 @@ func TestRunHasTwoBars(t *testing.T) {
 	last := measured
 	last.Group, last.Batches = 2, 1
 	half := searched
-	half.Search = &payload.State{Tokens: 500}
+	half.Search = &payload.State{Tokens: 510, Best: 0.0285, Candidates: 313}
 	steps := []payload.Status{
 		at(begun, payload.PhasePrepare, workflows.ActivityPrepare, 0, 0, ""),
 		at(begun, payload.PhasePrepare, workflows.ActivityPrepare, 30, 60, "tokens"),
@@ -67,12 +68,16 @@ func TestRunHasTwoBars(t *testing.T) {
 		}
 		reached[m[1]] = n
 	}
-	if len(reached) != 2 || reached[toFile] < 90 || reached[toEnd] < 90 {
+	if len(reached) != 3 || reached[searching] != 51 || reached[toFile] < 90 || reached[toEnd] < 90 {
 		t.Errorf("bars %v", reached)
 	}
-	file, end := strings.Index(out.String(), "is ready"), strings.Index(out.String(), "search     done")
+	file, end := strings.Index(out.String(), "is ready"), strings.Index(out.String(), "finish     done")
 	if first := strings.Index(out.String(), "prepare    done"); first < 0 || file < first || end < file {
 		t.Error("the bars do not end with the file and the run")
+	}
+	page := half.Search.Line(half.Budget)
+	if note := "best KL 0.0285 on fixed windows, 313 candidates"; !strings.HasPrefix(page, "51 %") || !strings.Contains(page, note) || !strings.Contains(out.String(), note) {
+		t.Errorf("the page has %q", page)
 	}
 	if t.Failed() {
 		t.Log(out.String())

@@ -180,7 +180,7 @@ func trainingPrepared(t *payload.Training) string {
 // FinishAll ends every task.
 func (p *Progress) FinishAll() {
 	defer p.guard()
-	for _, label := range []string{toFile, toEnd, checking, "train", "held-out", "write"} {
+	for _, label := range []string{toFile, searching, toEnd, checking, "train", "held-out", "write"} {
 		p.Finish(label, "")
 	}
 }

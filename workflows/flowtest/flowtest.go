@@ -178,10 +178,12 @@ func (a *Activities) Advance(ctx context.Context, in payload.AdvanceInput) (payl
 	if len(out.Front) > 0 {
 		out.Best = out.Front[0].KL
 	}
+	out.Asked = int64(in.Step+1) * Candidates
 	if out.Done = out.Tokens >= in.Budget; out.Done {
 		return out, nil
 	}
 	out.Step++
+	out.Asked += Candidates
 	out.Ask, out.Candidates, out.Build = logName(out.Step), Candidates, a.Build
 	for c := 0; c < Candidates; c += BatchSize {
 		out.Batches = append(out.Batches, [2]int{c, c + BatchSize})

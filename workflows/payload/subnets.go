@@ -40,6 +40,8 @@ type SubnetsStep struct {
 	// Begun is set in a status for the steps that this execution has worked on. A step that is done
 	// and not begun had its result in the folder already.
 	Begun bool `json:"begun,omitempty"`
+	// Execution is Temporal's run id of the workflow that this execution has begun for the step.
+	Execution string `json:"execution,omitempty"`
 }
 
 // Flow returns the id of the workflow that carries out the step, or "" if it is an activity.

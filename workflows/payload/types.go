@@ -238,20 +238,23 @@ type SearchInput struct {
 // State is the progress of a search, which it carries over continue-as-new. Candidates, scores and
 // random state are in the run folder.
 type State struct {
-	Step       int        `json:"step"`       // last step whose candidates are all scored, -1 at the start
-	Steps      int        `json:"steps"`      // steps done by this workflow, over all its runs
-	Generation int        `json:"generation"` // as the optimiser counts
-	Stage      string     `json:"stage,omitempty"`
-	Candidates int64      `json:"candidates"` // asked for by this workflow
-	Failed     int        `json:"failed"`     // candidates recorded as failed
-	Tokens     int64      `json:"tokens"`     // spent, as the log counts: resumed runs included
-	Best       float64    `json:"best"`       // fitness of the best candidate (KL or NLL, nats a token)
-	Front      []FrontRow `json:"front,omitempty"`
-	Ended      string     `json:"ended,omitempty"` // why it ended before its budget was spent; see [EndedTime]
-	Control    Control    `json:"control"`
-	Started    time.Time  `json:"started,omitzero"`  // when the first run began
-	Reported   time.Time  `json:"reported,omitzero"` // when the parent was last told
-	Machines   []Machine  `json:"machines,omitempty"`
+	Step       int           `json:"step"`       // last step whose candidates are all scored, -1 at the start
+	Steps      int           `json:"steps"`      // steps done by this workflow, over all its runs
+	Generation int           `json:"generation"` // as the optimiser counts
+	Stage      string        `json:"stage,omitempty"`
+	Candidates int64         `json:"candidates"` // asked for, as the log counts
+	Failed     int           `json:"failed"`     // candidates recorded as failed
+	Tokens     int64         `json:"tokens"`     // spent, as the log counts: resumed runs included
+	Best       float64       `json:"best"`       // as in [AdvanceResult], like BestBytes
+	BestBytes  int64         `json:"best_bytes,omitempty"`
+	Front      []FrontRow    `json:"front,omitempty"`
+	Ended      string        `json:"ended,omitempty"` // why it ended before its budget was spent; see [EndedTime]
+	Control    Control       `json:"control"`
+	Started    time.Time     `json:"started,omitzero"`  // when the first run began
+	Reported   time.Time     `json:"reported,omitzero"` // when the parent was last told
+	Time       time.Duration `json:"time,omitempty"`    // that the search may take; 0: no limit
+	Elapsed    time.Duration `json:"elapsed,omitempty"` // from Started to the last step
+	Machines   []Machine     `json:"machines,omitempty"`
 }
 
 // Reasons for which a search ends, beside the reasons that its optimiser gives.
@@ -307,9 +310,14 @@ type AdvanceResult struct {
 	Generation int        `json:"generation"`
 	Stage      string     `json:"stage,omitempty"` // as displayed: "stage 2"
 	Front      []FrontRow `json:"front,omitempty"` // at most FrontRows, smallest first
-	Best       float64    `json:"best"`            // fitness of the best candidate so far
 	Ended      string     `json:"ended,omitempty"` // why the search is done although there is budget left
 	Build      [][2]int   `json:"build,omitempty"` // as in [PickResult], for the ask's candidates
+	Asked      int64      `json:"asked,omitempty"` // candidates in all steps of the log, with this one
+	// Best is the lowest KL divergence, in nats a token, that an incumbent has had on a few windows
+	// that stay the same for the whole search; 0 before the first is scored. BestBytes is its size
+	// if the search has no target.
+	Best      float64 `json:"best"`
+	BestBytes int64   `json:"best_bytes,omitempty"`
 }
 
 // FrontRows is the maximum number of rows of a front in a payload or on a page.
