@@ -123,6 +123,9 @@ func onServer(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, c cl
 		case <-tick:
 		}
 		status, _ := workflows.GetStatus(ctx, c, p.ID) // the next question may be answered
+		if status.Phase == payload.PhaseSearch && status.Search != nil {
+			rs.Watch(payload.PhaseSearch, status.Search.Progress(status.Budget))
+		}
 		for _, a := range status.Pending {
 			if a.Running {
 				rs.Watch(a.Activity, a.Progress)

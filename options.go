@@ -50,7 +50,9 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Progress says how far a step has come.
+// Progress says how far a step has come. The step "search" is the search as a whole, as the command
+// and the Temporal UI show it: in tokens of its budget or seconds of its time, with the best KL so
+// far in Note.
 type Progress struct {
 	Step        string // such as download, BuildLevels or Refine; steps may come again
 	Done, Total int64  // Total is 0 while it is not known

@@ -80,8 +80,10 @@ func (l *local) run(ctx context.Context, in payload.RunInput) (payload.ReportRes
 	if in.Refine {
 		limit /= payload.SearchShare
 	}
-	errLate, from := errors.New(payload.EndedTime), at
+	errLate, from, state := errors.New(payload.EndedTime), at, payload.State{Time: limit}
 	at, err = l.search(ctx, at, in.Budget, func(_ int, adv payload.AdvanceResult) error {
+		state.Take(adv, time.Since(began))
+		l.reporter(payload.PhaseSearch)(state.Progress(in.Budget))
 		if ended = adv.Ended; in.Time > 0 && !adv.Done && time.Since(began) > limit {
 			ended = payload.EndedTime
 			return errLate
