@@ -28,12 +28,13 @@ func Read(folder string) (Front, error) {
 	if err == nil && f.Version != Version {
 		err = fmt.Errorf("evalworker: %s has format version %d, this program reads %d", name, f.Version, Version)
 	}
-	if err != nil || f.Files != nil {
+	if err != nil {
 		return f, err
 	}
-	// Runs of earlier versions do not list their files.
 	if job, err := jobs.ReadRun(folder); err == nil {
-		f.Files, f.listed = f.FilesOf(job), false
+		if f = f.Of(job); f.Files == nil { // runs of earlier versions do not list their files
+			f.Files, f.listed = f.FilesOf(job), false
+		}
 	}
 	return f, nil
 }

@@ -54,8 +54,28 @@ type Front struct {
 	Original *objective.Times `json:"original,omitempty"`
 	Partial  bool             `json:"partial,omitempty"` // the run had not finished when this was written
 
-	listed bool // Files were read, and not derived for a run of an earlier version
+	denseName string              // see [jobs.Run.DenseName]
+	quality   objective.Objective // that picks among models; zero: KL
+	listed    bool                // Files were read, and not derived for a run of an earlier version
 }
+
+// Of returns the front with what its job says and front.json does not: what to call the dense model,
+// and that the first of the job's objectives that is not a size or a time picks among models.
+func (f Front) Of(job jobs.Run) Front {
+	f.denseName, f.quality = job.DenseName(), objective.Objective{}
+	for _, name := range slices.Backward(job.Objectives) {
+		for _, o := range append(objective.List(), objective.Error) {
+			if o.Name == name {
+				f.quality = o
+			}
+		}
+	}
+	return f
+}
+
+// DenseName returns what Dense, DenseBytes and Original are of: "original" or, in a run whose KL is
+// measured from another model, a name such as "subnetwork".
+func (f Front) DenseName() string { return cmp.Or(f.denseName, "original") }
 
 // TextSplit lists the numbers of the windows of each part of the text.
 type TextSplit struct {

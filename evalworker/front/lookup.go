@@ -1,6 +1,7 @@
 package front
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/writer"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
 )
 
@@ -51,8 +53,8 @@ func (f File) NamesAt(path string) []string {
 }
 
 // Best returns the one answer of a run: what is in its file, the last one if there are several. A
-// run that writes none has the search's answer or, if there are several at different sizes, the one
-// with the smallest KL divergence. ok is false if the front has no answer.
+// run that writes none has the search's answer or, if there are several at different sizes, the best
+// by the job's objectives, see [Front.Of]. ok is false if the front has no answer.
 func (f Front) Best() (m Model, ok bool) {
 	if len(f.Files) > 0 {
 		m, err := f.byID(f.Files[len(f.Files)-1].ID)
@@ -63,7 +65,7 @@ func (f Front) Best() (m Model, ok bool) {
 			continue
 		}
 		for _, n := range f.forms(p) {
-			if !ok || n.kl < m.kl {
+			if !ok || f.order(n, m) < 0 {
 				m, ok = n, true
 			}
 		}
@@ -112,12 +114,21 @@ func (f Front) forms(p Point) []Model {
 
 // form returns the better form of a point.
 func (f Front) form(p Point) Model {
-	return slices.MinFunc(f.forms(p), func(a, b Model) int {
-		if a.kl <= b.kl {
-			return -1
-		}
-		return 1
-	})
+	return slices.MinFunc(f.forms(p), f.order)
+}
+
+// order compares two models, the better one first: on held-out text by the front's objective, and
+// by their KL divergences where that does not tell them apart.
+func (f Front) order(a, b Model) int {
+	by := 0
+	switch x, y := a.HeldOut, b.HeldOut; {
+	case x == nil || y == nil:
+	case f.quality == objective.NLL:
+		by = cmp.Compare(x.NLL.Value, y.NLL.Value)
+	case f.quality == objective.Error && x.Task != nil && y.Task != nil:
+		by = cmp.Compare(y.Task.Accuracy.Value, x.Task.Accuracy.Value)
+	}
+	return cmp.Or(by, cmp.Compare(a.kl, b.kl))
 }
 
 // model returns the fine-tuned form of a model.
@@ -127,9 +138,9 @@ func (h Healed) model(of Model) Model {
 	return of
 }
 
-// Lookup returns the model that a user names: "best", see [Front.Best]; "size=90MB", the one of at
-// most that size with the smallest KL divergence; the id of a point, baseline or mix, or the
-// beginning of it; and each with "-healed" after it for what fine-tuning made of it.
+// Lookup returns the model that a user names: "best", see [Front.Best]; "size=90MB", the best of at
+// most that size by the job's objectives; the id of a point, baseline or mix, or the beginning of
+// it; and each with "-healed" after it for what fine-tuning made of it.
 func (f Front) Lookup(name string) (Model, error) {
 	if t, err := search.ParseTarget(name); err == nil && t.Kind == search.TargetSize {
 		return f.within(t.Value)
@@ -208,7 +219,7 @@ func (f Front) compressed(id string) (Compressed, error) {
 const muchLarger = 1.05
 
 // within returns the best model of at most the given number of bytes: of those that were measured
-// on held-out text the one with the smallest KL divergence there, unless the search has a larger
+// on held-out text the best there, see [Front.order]. Where KL decides, the search may have a larger
 // one that was better in its scores alone. That one has to be larger by muchLarger: nearly equal
 // ones differ by luck.
 func (f Front) within(bytes float64) (best Model, err error) {
@@ -224,12 +235,12 @@ func (f Front) within(bytes float64) (best Model, err error) {
 				continue
 			}
 			// Among models without measurements, the largest wins.
-			if !found || m.kl < best.kl || m.kl == best.kl && m.Bytes > best.Bytes {
+			if !found || cmp.Or(f.order(m, best), cmp.Compare(best.Bytes, m.Bytes)) < 0 {
 				best, found, searched = m, true, p.searched()
 			}
 		}
 	}
-	if measured && best.Delta == "" {
+	if measured && best.Delta == "" && (!found || f.quality != objective.NLL && f.quality != objective.Error) {
 		for _, p := range f.Points {
 			if p.HeldOut == nil && float64(p.Bytes) <= bytes && float64(p.Bytes) >= muchLarger*float64(best.Bytes) && p.searched() < searched {
 				best, found, searched = f.forms(p)[0], true, p.searched()

@@ -103,3 +103,22 @@ func TestBestOfSize(t *testing.T) {
 		t.Error("a model of less than the smallest size")
 	}
 }
+
+// TestBestByObjective checks that the job's objective picks the best of a size, and KL where that
+// sees no difference.
+func TestBestByObjective(t *testing.T) {
+	point := func(id string, bytes int64, kl, nll, accuracy float64) Point {
+		p := Point{Compressed: Compressed{ID: id, HeldOut: measuredAt(kl)}, Search: measuredAt(kl)}
+		p.Bytes, p.HeldOut.NLL.Value, p.HeldOut.Task = bytes, nll, &TaskScore{}
+		p.HeldOut.Task.Accuracy.Value = accuracy
+		return p
+	}
+	unmeasured := point("e", 1900, 0.05, 0, 0)
+	unmeasured.HeldOut = nil
+	f := Front{Points: []Point{point("a", 1000, 0.3, 2.3, 0.7), point("b", 1100, 0.4, 2.1, 0.7), point("c", 1200, 0.2, 2.2, 0.6), unmeasured}}
+	for quality, want := range map[string]string{"kl": "e", "nll": "b", "error": "a"} {
+		if m, err := f.Of(jobs.Run{Objectives: []string{"bytes", quality}}).Lookup("size=2kB"); err != nil || m.ID != want {
+			t.Errorf("by %s: %q, %v, want %s", quality, m.ID, err, want)
+		}
+	}
+}

@@ -21,7 +21,7 @@ func (f Front) OtherSpeeds(bytes int64) string {
 	presets := slices.DeleteFunc(slices.Clone(f.Baselines), func(b Baseline) bool { return len(b.Presets()) == 0 })
 	away := func(b Baseline) int64 { return max(b.Bytes-bytes, bytes-b.Bytes) }
 	slices.SortStableFunc(presets, func(a, b Baseline) int { return cmp.Compare(away(a), away(b)) })
-	parts := []string{text("the original", *f.Original)}
+	parts := []string{text("the "+f.DenseName(), *f.Original)}
 	for _, b := range presets[:min(nearPresets, len(presets))] {
 		parts = append(parts, text(b.Presets()[0], b.Times))
 	}

@@ -16,14 +16,17 @@ import (
 type Subnets struct {
 	// Name is the name of the job, by default the model's with "-nas".
 	Name string `json:"name,omitempty" yaml:"name,omitempty"`
-	// Model, Text, SeqLen, MaxWindows, Widths, Groups, Seed, Numerics and Bank are as in [Run].
+	// Model, Text, Task, SeqLen, MaxWindows, Widths, Groups, Seed, Numerics and Bank are as in
+	// [Run].
 	Model      string `json:"model" yaml:"model"`
 	Text       string `json:"text,omitempty" yaml:"text,omitempty"`
+	Task       string `json:"task,omitempty" yaml:"task,omitempty"`
 	SeqLen     int    `json:"seq-len" yaml:"seq-len"`
 	MaxWindows int    `json:"max-windows,omitempty" yaml:"max-windows,omitempty"`
 	Widths     []int  `json:"widths,omitempty,flow" yaml:"widths,omitempty,flow"`
 	Groups     []int  `json:"groups,omitempty,flow" yaml:"groups,omitempty,flow"`
-	// Objectives and SpeedCommand apply to the search over the trained subnetworks.
+	// Objectives and SpeedCommand apply to the search over the trained subnetworks, and so to the
+	// choice of the one that is healed and quantized.
 	Objectives   []string `json:"objectives,omitempty,flow" yaml:"objectives,omitempty,flow"`
 	SpeedCommand string   `json:"speed-command,omitempty" yaml:"speed-command,omitempty"`
 	// Search and Population are Method and Population of that search.
@@ -90,7 +93,7 @@ func (j Subnets) TextIn(folder string) string {
 func (j Subnets) Plan(folder string) []SubnetsStep {
 	in := func(name string) string { return filepath.Join(folder, name) }
 	run := func(name, model, space string) *Run {
-		return &Run{Name: j.Name + "-" + name, Model: model, Text: j.TextIn(folder), SeqLen: j.SeqLen, MaxWindows: j.MaxWindows, Space: space, Budget: j.Budget, Seed: j.Seed, Numerics: j.Numerics, Bank: j.Bank}
+		return &Run{Name: j.Name + "-" + name, Model: model, Text: j.TextIn(folder), Task: j.Task, SeqLen: j.SeqLen, MaxWindows: j.MaxWindows, Space: space, Budget: j.Budget, Seed: j.Seed, Numerics: j.Numerics, Bank: j.Bank}
 	}
 	first, found := run(jobdir.StepFirst, in(jobdir.StepSorted), SpaceWidth), run(jobdir.StepSearch, in(jobdir.StepTuned), SpaceWidth)
 	for _, r := range []*Run{first, found} {
@@ -130,6 +133,21 @@ func (j Subnets) Plan(folder string) []SubnetsStep {
 		}
 	}
 	return steps
+}
+
+// DenseName returns what to call the model of a run before its compression, or "" if it is the
+// original. That name belongs to the teacher where there is one, since KL is measured from it.
+func (j Run) DenseName() string {
+	step := filepath.Base(j.Teacher) == jobdir.StepSorted
+	switch name := filepath.Base(j.Model); {
+	case j.Teacher == "" || j.Teacher == j.Model:
+		return ""
+	case step && name == jobdir.StepSubnet:
+		return "subnetwork"
+	case step && name == jobdir.StepTuned:
+		return "trained model"
+	}
+	return "uncompressed model"
 }
 
 // Validate returns the first error in a job whose defaults are set, except errors that only the

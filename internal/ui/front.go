@@ -162,11 +162,12 @@ func (con *Console) PrintFront(f front.Front) {
 	con.printBaselines(f)
 	con.printPresets(f)
 	if f.Dense != nil {
-		con.Printf("original, in 16 bits: %s, NLL %.4f ± %.4f\n", Megabytes(f.DenseBytes), f.Dense.NLL.Value, f.Dense.NLL.Error)
+		con.Printf("%s, in 16 bits: %s, NLL %.4f ± %.4f\n", f.DenseName(), Megabytes(f.DenseBytes), f.Dense.NLL.Value, f.Dense.NLL.Error)
 		if t := f.Dense.Task; t != nil {
-			con.Printf("task: %d questions, accuracy of the original model %s, by chance %.3f\n", t.Questions, t.Accuracy.Text(3), t.Chance)
+			model := strings.Replace(f.DenseName(), "original", "original model", 1)
+			con.Printf("task: %d questions, accuracy of the %s %s, by chance %.3f\n", t.Questions, model, t.Accuracy.Text(3), t.Chance)
 			if t.AtChance() {
-				con.Printf("%s\n", AtChance)
+				con.Printf("%s\n", strings.Replace(AtChance, "original model", model, 1))
 			}
 		}
 	}
@@ -264,7 +265,7 @@ func (con *Console) printExample(f front.Front) {
 		if m.Removed != "" {
 			without = ", without " + m.Removed
 		}
-		con.Printf("\n%s: %s, %.0f %% of the original in 16 bits%s: %s. %s\n", m.ID, Megabytes(m.Bytes), 100*float64(m.Bytes)/float64(f.DenseBytes), without, objective.Closeness(m.HeldOut.KL.Value), f.Worth(m.Bytes, m.HeldOut, m.Uniform))
+		con.Printf("\n%s: %s, %.0f %% of the %s in 16 bits%s: %s. %s\n", m.ID, Megabytes(m.Bytes), 100*float64(m.Bytes)/float64(f.DenseBytes), f.DenseName(), without, objective.Closeness(m.HeldOut.KL.Value), f.Worth(m.Bytes, m.HeldOut, m.Uniform))
 		if m.HeldOut.PerToken != nil {
 			con.Printf("KL by token: %s\n", PerToken(*m.HeldOut.PerToken))
 		}
