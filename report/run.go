@@ -14,6 +14,7 @@ type Run struct {
 	Partial    bool    `json:"partial"`               // the run had not finished
 	PresetsOf  string  `json:"presets_of,omitempty"`  // runtime whose presets are among the models; empty: llama.cpp
 	DenseBytes int64   `json:"dense_bytes"`           // size of the model with 16 bits per weight
+	DenseName  string  `json:"dense_name,omitempty"`  // of that model, such as subnetwork; empty: it is the original
 	DenseSpeed float64 `json:"dense_speed,omitempty"` // its generated tokens a second; 0: not known
 	Device     string  `json:"device,omitempty"`      // that the speeds are forecast for
 	Quantized  bool    `json:"quantized"`             // the search chose numbers of bits

@@ -53,7 +53,7 @@ func deriveFront(r *rundir.Run, in payload.ReportInput) (*reportBuilder, front.F
 	if err != nil {
 		return nil, front.Front{}, err
 	}
-	result := rep.front()
+	result := rep.front().Of(r.Job)
 	if in.Ended != payload.EndedSmallBudget {
 		result.Ended = cmp.Or(in.Ended, result.Ended)
 	}

@@ -97,7 +97,7 @@ func writePage(folder string, p report.Run) error {
 // includes the points that have no scores on held-out text even if others have.
 func frontPage(r *rundir.Run, front front.Front, all bool) (report.Run, error) {
 	out := report.Run{Model: r.Job.ModelName(), Target: r.Job.Target, Method: front.Method, Seed: front.Seed, Tokens: front.Tokens,
-		Partial: front.Partial, DenseBytes: front.DenseBytes, Quantized: r.Job.Quantizes(), Sparse: r.Space.Kind == search.Sparsity}
+		Partial: front.Partial, DenseBytes: front.DenseBytes, Quantized: r.Job.Quantizes(), Sparse: r.Space.Kind == search.Sparsity, DenseName: r.Job.DenseName()}
 	if plan := PlanOf(r); plan != nil {
 		out.Variant = !plan.Published
 	}

@@ -241,11 +241,11 @@ function drawSearch(width) {
 // verdict says how good the chosen model is.
 function verdict() {
   const {kl, bytes, bits} = chosen;
-  let text = `${files(chosen).length > 0 ? files(chosen).join(", ") + ": " : ""}${size(bytes)}, ${bits.toFixed(2)} bits per weight, ${Math.round(100 * bytes / chosen.run.dense_bytes)} % of the original in 16 bits: KL ${mean(kl)}`;
+  let text = `${files(chosen).length > 0 ? files(chosen).join(", ") + ": " : ""}${size(bytes)}, ${bits.toFixed(2)} bits per weight, ${Math.round(100 * bytes / chosen.run.dense_bytes)} % of the ${chosen.run.dense_name ?? "original"} in 16 bits: KL ${mean(kl)}`;
   if (chosen.name) text = `${chosen.name}: ${text}`;
   text += `${chosen.searched ? " on the text of the search" : ""}, which is ${chosen.closeness}.`;
-  if (!chosen.searched) text += ` Its perplexity is ${Math.exp(chosen.nll.value).toFixed(3)}${chosen.run.original ? ", the original's " + Math.exp(chosen.run.original.nll.value).toFixed(3) : ""}.`;
-  if (chosen.speed) text += ` It generates about ${rate(chosen.speed)} on ${chosen.run.device ?? "the run's device"}${chosen.run.dense_speed ? ", the original " + rate(chosen.run.dense_speed) : ""}.`;
+  if (!chosen.searched) text += ` Its perplexity is ${Math.exp(chosen.nll.value).toFixed(3)}${chosen.run.original ? `, the ${chosen.run.dense_name ?? "original"}'s ${Math.exp(chosen.run.original.nll.value).toFixed(3)}` : ""}.`;
+  if (chosen.speed) text += ` It generates about ${rate(chosen.speed)} on ${chosen.run.device ?? "the run's device"}${chosen.run.dense_speed ? `, the ${chosen.run.dense_name ?? "original"} ${rate(chosen.run.dense_speed)}` : ""}.`;
   const timing = chosen.run.files?.find(f => f.id === chosen.id)?.timing;
   if (timing) text += ` The file was measured at ${rate(timing.tokens_per_s)} on ${timing.device === chosen.run.device ? "that device" : timing.device}${timing.busy ? ", while the machine was busy" : ""}.`;
   if (chosen.same_top !== undefined) {
@@ -341,7 +341,7 @@ function summary() {
   const found = models.filter(m => !m.kinds), [smallest, biggest] = d3.extent(found, m => m.bytes);
   return (found.length === 1 ? "A compressed model" : `${found.length} compressed models`) +
     (size(smallest) !== size(biggest) ? ` from ${size(smallest)} to ${size(biggest)}` : ` of ${size(smallest)}`) +
-    `; the original has ${[...new Set(runs.map(run => size(run.dense_bytes)))].join(", ")}.` + (runs.some(run => run.partial) ? " A run has not finished." : "");
+    `; ${[...new Set(runs.map(run => `the ${run.dense_name ?? "original"} has ${size(run.dense_bytes)}`))].join(", ")}.` + (runs.some(run => run.partial) ? " A run has not finished." : "");
 }
 
 drawChecks();
