@@ -38,6 +38,7 @@ Interrupted jobs continue with --resume. jobs pause, resume, stop and extend rea
 is the current step. Every flag can also be a key of a YAML file given with -f.`,
 		Example: `  paretopress nas --out subnets
   paretopress nas --model model.gguf --text corpus.txt --steps 200 --size 180MB --out subnets
+  paretopress nas --model model.gguf --task arc.jsonl --objectives bytes,error --search linas
   paretopress nas --resume --out subnets
   paretopress export subnets/quantized best --out small.gguf`,
 		Args: modelArgument,
@@ -68,6 +69,7 @@ is the current step. Every flag can also be a key of a YAML file given with -f.`
 func subnetsFlags(f *pflag.FlagSet, j *jobs.Subnets) {
 	f.StringVar(&j.Model, "model", j.Model, modelUsage+" (default builtin)")
 	f.StringVar(&j.Text, "text", j.Text, "text to train, search and test on, as run --text (default: a text that the model writes itself; the builtin model has one)")
+	f.StringVar(&j.Task, "task", j.Task, "multiple-choice questions for the final models of each search; with --objectives bytes,error they choose the subnetwork")
 	f.IntSliceVar(&j.Widths, "widths", j.Widths, "as run --widths")
 	f.IntSliceVar(&j.Groups, "groups", j.Groups, "as run --groups")
 	f.StringSliceVar(&j.Objectives, "objectives", j.Objectives, "as run --objectives, for the search over the trained subnetworks; bytes are added where a later step needs the best of --size")

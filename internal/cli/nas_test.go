@@ -25,14 +25,17 @@ func TestNAS(t *testing.T) {
 	env := dataEnv(t)
 	tiny := modeltest.FolderOf(t, modeltest.Model{Layers: 3, Hidden: 64, Heads: 4, KVHeads: 2, HeadDim: 16, FFN: 128})
 	text, out := builtinText(t, 4000), filepath.Join(t.TempDir(), "subnets")
-	args := []string{"nas", "--model", tiny, "--out", out, "--text", text, "--seq-len", "64", "--max-windows", "16", "--steps", "1", "--budget", "2000", "--widths", "64", "--groups", "1", "--objectives", "decode,kl", "--speed-command", "/bin/sh " + speed}
+	task := filepath.Join(t.TempDir(), "task.jsonl")
+	require.NoError(t, os.WriteFile(task, []byte(`{"ctx": "It is", "endings": ["so", "not"], "label": 0}`+"\n"), 0o644))
+	args := []string{"nas", "--task", task, "--model", tiny, "--out", out, "--text", text, "--seq-len", "64", "--max-windows", "16", "--steps", "1", "--budget", "2000", "--widths", "64", "--groups", "1", "--objectives", "decode,error", "--speed-command", "/bin/sh " + speed}
 	o := object(t, env, args...)
-	hasKeys(t, o, "run", "tokens", "seconds")
+	hasKeys(t, o, "run", "tokens", "seconds", "task")
+	hasKeys(t, o["task"].(map[string]any), "original", "subnet", "rounded")
 	if o["folder"] != out || o["front"] != filepath.Join(out, "quantized", "front.json") || o["subnetworks"] != filepath.Join(out, "search", "front.json") {
 		t.Errorf("result %v", o)
 	}
 	r := call(t, env, args...)
-	for _, want := range []string{"subnet  ", "rounded ", filepath.Join(out, "search", "report.html"), "export " + out + "/quantized best"} {
+	for _, want := range []string{"subnet  ", "rounded ", "task    accuracy ", filepath.Join(out, "search", "report.html"), "export " + out + "/quantized best"} {
 		if r.code != 0 || !strings.Contains(r.err, "done before") || !strings.Contains(r.out, want) {
 			t.Errorf("again: code %d, no %q in %s%s", r.code, want, r.err, r.out)
 		}
@@ -41,9 +44,15 @@ func TestNAS(t *testing.T) {
 		t.Errorf("both models must be compared with one original: %s", r.out)
 	}
 	table := call(t, env, "front", filepath.Join(out, "search")).out
-	for _, want := range []string{"-healed", "DECODE", " t/s "} {
+	for _, want := range []string{"-healed", "DECODE", " t/s ", "trained model, in 16 bits"} {
 		require.Contains(t, table, want)
 	}
+	table = call(t, env, "front", filepath.Join(out, "quantized")).out
+	require.Contains(t, table, "% of the subnetwork in 16 bits")
+	require.NotRegexp(t, `original,? in 16 bits|original model`, table)
+	page, err := os.ReadFile(filepath.Join(out, "quantized", "report.html"))
+	require.NoError(t, err)
+	require.Contains(t, string(page), `"dense_name":"subnetwork"`)
 	last, whole := call(t, env, "front", filepath.Join(out, "quantized"), "--json"), call(t, env, "front", out, "--json")
 	if whole.code != 0 || !strings.Contains(whole.err, "the step quantized") || whole.out != last.out {
 		t.Errorf("the front of the whole search: code %d, %s%s", whole.code, whole.err, whole.out)
@@ -97,6 +106,8 @@ func TestNASRefuses(t *testing.T) {
 		"want different numbe": {"--widths", "0"},
 		`"large"`:              {"--size", "large"},
 		"smallest subnetwork":  {"--size", "1MB"},
+		"error needs --task":   {"--objectives", "bytes,error"},
+		"absent.jsonl":         {"--task", "absent.jsonl"},
 		`"guess"`:              {"--method", "guess"},
 		"--smallest":           {"--smallest", "2"},
 		"neither a search fol": {"--resume", "--out", t.TempDir()},

@@ -59,7 +59,7 @@ func (rs *Resolver) buildSubnets(ctx context.Context, r Request[jobs.Subnets]) (
 			}
 		}
 	}
-	if err := absolutePaths(pathSetting{"model", &job.Model, true}, pathSetting{"text", &job.Text, true}, pathSetting{"bank", &job.Bank, false}); err != nil {
+	if err := absolutePaths(pathSetting{"model", &job.Model, true}, pathSetting{"text", &job.Text, true}, pathSetting{"task", &job.Task, true}, pathSetting{"bank", &job.Bank, false}); err != nil {
 		return job, err
 	}
 	if err := rs.fetchModels(ctx, &job.Model); err != nil {

@@ -113,37 +113,58 @@ type subnetsReport struct {
 	Tokens      int64   `json:"tokens"`      // that all searches evaluated candidates on
 	Seconds     float64 `json:"seconds"`
 	UI          string  `json:"ui,omitempty"`
+	// Task has the scores on the job's task of the models "original", "subnet" and "rounded".
+	Task map[string]*front.TaskScore `json:"task,omitempty"`
 }
 
-// printChosen prints the model that a step has chosen, beside an original of so many bytes in 16
-// bits: the best subnetwork of at most a size, or its best quantization. KL is from the original in
-// both steps.
-func (pr *Printer) printChosen(step jobs.SubnetsStep, f front.Front, size string, original int64) {
-	label, point := "subnet", search.TargetSize+"="+size
+// addTask adds a model's score on the task, if it has one.
+func (r *subnetsReport) addTask(label string, m *front.Measured) {
+	if t := accuracyOf(m); t != nil {
+		r.Task[label] = t
+	}
+}
+
+// chosenIn returns what a search's choice is called, and its name in the front.
+func chosenIn(step jobs.SubnetsStep, size string) (label, point string) {
 	if step.Name == jobdir.StepQuantized {
-		label, point = "rounded", "best"
+		return "rounded", "best"
 	}
-	if m, err := f.Lookup(point); err == nil { // an unfinished step may have none
-		text := fmt.Sprintf("%s, %.0f %% of the original's %s in 16 bits", ui.Megabytes(m.Bytes), 100*float64(m.Bytes)/float64(original), ui.Megabytes(original))
-		if m.Removed != "" {
-			text += ", without " + m.Removed
-		}
-		if m.Delta != "" {
-			text += ", healed"
-		}
-		if m.HeldOut != nil {
-			text += fmt.Sprintf(": %s (KL %s)", objective.Closeness(m.HeldOut.KL.Value), ui.Small(m.HeldOut.KL.Value))
-		}
-		pr.Printf("%-8s%s\n", label, text)
+	return "subnet", search.TargetSize + "=" + size
+}
+
+// accuracyOf returns the score on the job's task, nil if there is none.
+func accuracyOf(m *front.Measured) *front.TaskScore {
+	if m == nil {
+		return nil
 	}
-	pr.Printf("report  %s  # all sizes; or here: paretopress front %s\n", results.ReportPath(step.Path), jobs.ShellWord(step.Path))
+	return m.Task
+}
+
+// printChosen prints the model that a step has chosen, beside the original as the first search
+// has measured it: the best subnetwork of at most a size, or its best quantization. KL is from the
+// original in both steps.
+func (pr *Printer) printChosen(label string, m front.Model, first front.Front) {
+	text := fmt.Sprintf("%s, %.0f %% of the original's %s in 16 bits", ui.Megabytes(m.Bytes), 100*float64(m.Bytes)/float64(first.DenseBytes), ui.Megabytes(first.DenseBytes))
+	if m.Removed != "" {
+		text += ", without " + m.Removed
+	}
+	if m.Delta != "" {
+		text += ", healed"
+	}
+	if m.HeldOut != nil {
+		text += fmt.Sprintf(": %s (KL %s)", objective.Closeness(m.HeldOut.KL.Value), ui.Small(m.HeldOut.KL.Value))
+	}
+	pr.Printf("%-8s%s\n", label, text)
+	if own, original := accuracyOf(m.HeldOut), accuracyOf(first.Dense); own != nil && original != nil {
+		pr.Printf("task    accuracy %s on %d questions; the original %s, by chance %.3f\n", own.Accuracy.Text(3), own.Questions, original.Accuracy.Text(3), own.Chance)
+	}
 }
 
 // PrintSubnets prints the results of a search for subnetworks and suggests commands. b may be nil.
 func (pr *Printer) PrintSubnets(p resolve.SubnetsPlan, b *launch.Backend, took time.Duration) error {
-	r := subnetsReport{Run: p.ID, Folder: p.Folder, Seconds: took.Seconds(), UI: pr.lastingURL(b, p.ID)}
-	var original int64   // bytes in 16 bits
-	last, best := "", "" // folder of the last search, and what to export from it
+	r := subnetsReport{Run: p.ID, Folder: p.Folder, Seconds: took.Seconds(), UI: pr.lastingURL(b, p.ID), Task: map[string]*front.TaskScore{}}
+	var first front.Front // whose dense model is the original
+	last, best := "", ""  // folder of the last search, and what to export from it
 	for _, step := range p.Job.Plan(p.Folder) {
 		if step.Run == nil {
 			continue
@@ -164,9 +185,18 @@ func (pr *Printer) PrintSubnets(p resolve.SubnetsPlan, b *launch.Backend, took t
 			r.Subnetworks = r.Front
 		}
 		if step.Name == jobdir.StepFirst {
-			original = front.DenseBytes
-		} else if !pr.JSON {
-			pr.printChosen(step, front, p.Job.Size, original)
+			first = front
+			r.addTask("original", front.Dense)
+			continue
+		}
+		label, point := chosenIn(step, p.Job.Size)
+		if m, err := front.Lookup(point); err == nil { // an unfinished step may have none
+			if r.addTask(label, m.HeldOut); !pr.JSON {
+				pr.printChosen(label, m, first)
+			}
+		}
+		if !pr.JSON {
+			pr.Printf("report  %s  # all sizes; or here: paretopress front %s\n", results.ReportPath(step.Path), jobs.ShellWord(step.Path))
 		}
 	}
 	if pr.JSON {
