@@ -72,6 +72,9 @@ func runPage(in payload.RunInput, s payload.Status) string {
 		}
 		b.WriteString("\n")
 	}
+	for _, f := range s.Checked.Speeds {
+		b.WriteString("- speed: " + f.String() + "\n")
+	}
 	for _, f := range s.Checked.Files {
 		b.WriteString("- check: " + f.String() + "\n")
 	}
@@ -164,7 +167,10 @@ func frontTable(rows []payload.FrontRow) string {
 	for _, r := range rows {
 		b.WriteString(fmt.Sprintf("| %s | %.3f |", megabytes(r.Bytes), r.Bits))
 		for _, o := range objective.List() {
-			b.WriteString(fmt.Sprintf(" %.4f |", *r.Of(o)))
+			if r.Scored() {
+				b.WriteString(fmt.Sprintf(" %.4f", *r.Of(o)))
+			}
+			b.WriteString(" |")
 		}
 		if held {
 			b.WriteString(heldOutCells(r))

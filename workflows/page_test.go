@@ -53,6 +53,11 @@ prepare → bank → **search** → finalists → report → done · **paused**
 `+searchedNote, runPage(in, s))
 }
 
+func TestSpeedOnPage(t *testing.T) {
+	s := payload.Status{Checked: payload.Checked{Speeds: []payload.FileSpeed{{Name: "m.gguf", Speed: 31.52, Where: "on a CPU"}}}}
+	require.Contains(t, runPage(payload.RunInput{}, s), "- speed: m.gguf: 31.5 t/s measured on a CPU\n")
+}
+
 func TestHealingOnPage(t *testing.T) {
 	s := payload.Status{Healing: &payload.Healing{Done: 1, Total: 2, Steps: 24, Mixes: 2, Flow: "r1/heal/d"}}
 	require.Contains(t, runPage(payload.RunInput{}, s), "- healing: 2 mixes, 24 steps each, 1 done, workflow `r1/heal/d`\n")

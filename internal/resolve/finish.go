@@ -39,8 +39,12 @@ func (rs *Resolver) checkRun(ctx context.Context, in payload.CheckFilesInput, re
 	if in.Answers {
 		rs.checkAnswers(ctx, in.Folder, job, f.Files)
 	}
-	checks, _ := results.ReadChecks(in.Folder) // checkAnswers has said why there are none
+	checks, _ := results.ReadChecks(in.Folder)   // checkAnswers has said why there are none
+	timings, _ := results.ReadTimings(in.Folder) // and timeFiles
 	for _, file := range f.Files {
+		if t, ok := timings[file.ID]; ok {
+			out.Speeds = append(out.Speeds, payload.FileSpeed{Name: file.Path, Speed: t.Speed, Where: t.Where()})
+		}
 		if c, ok := checks[file.ID]; ok {
 			out.Files = append(out.Files, payload.CheckedFile{Name: file.Path, Passed: c.Passed, Verdict: c.Verdict})
 		}

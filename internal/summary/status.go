@@ -33,6 +33,9 @@ func (pr *Printer) PrintHosted(id string, st payload.Status) error {
 
 // printChecked prints what the check at the end of a run has found.
 func (pr *Printer) printChecked(c payload.Checked) {
+	for _, f := range c.Speeds {
+		pr.Printf("speed   %s\n", f)
+	}
 	for _, f := range c.Files {
 		pr.Printf("check   %s\n", f)
 	}

@@ -1,5 +1,11 @@
 package payload
 
+import (
+	"fmt"
+
+	"github.com/paretopress/paretopress/objective"
+)
+
 // CheckFilesInput is the input of activity workflows.ActivityCheckFiles, which times the GGUF files
 // of a finished run and checks their answers. The results go into the run's folder and its report.
 type CheckFilesInput struct {
@@ -16,8 +22,21 @@ func (in RunInput) CheckFilesInput(first bool) (_ CheckFilesInput, ok bool) {
 
 // Checked is the result of workflows.ActivityCheckFiles.
 type Checked struct {
-	Files []CheckedFile `json:"files,omitempty"` // those whose answers were checked
-	Notes []string      `json:"notes,omitempty"` // lines for the user, such as why a file was not
+	Files  []CheckedFile `json:"files,omitempty"`  // those whose answers were checked
+	Speeds []FileSpeed   `json:"speeds,omitempty"` // of those that were timed
+	Notes  []string      `json:"notes,omitempty"`  // lines for the user, such as why a file was not
+}
+
+// FileSpeed says how fast a file generated tokens on the machine that has the run's folder.
+type FileSpeed struct {
+	Name  string  `json:"name"` // in the run's folder
+	Speed float64 `json:"tokens_per_s"`
+	Where string  `json:"where"` // such as "on Apple M2 with 4 threads"
+}
+
+// String returns the speed as a sentence.
+func (f FileSpeed) String() string {
+	return fmt.Sprintf("%s: %s t/s measured %s", f.Name, objective.Times{Decode: int64(1e9 / f.Speed)}.Speed(), f.Where)
 }
 
 // CheckedFile says whether a file answers as its original does.

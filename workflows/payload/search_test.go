@@ -1,6 +1,7 @@
 package payload
 
 import (
+	"encoding/json"
 	"testing"
 	"time"
 
@@ -17,4 +18,15 @@ func TestProgressOfSearch(t *testing.T) {
 
 	s.Take(AdvanceResult{Candidates: 7, Ended: EndedTime}, 130*time.Second) // of an older worker
 	require.Equal(t, "100 %, 100 of 100 seconds, 320 candidates, generation 0; "+EndedTime, s.Line(1000))
+}
+
+func TestRowWithoutScores(t *testing.T) {
+	row := FrontRow{ID: "a", Bytes: 8, Bits: 4}
+	data, err := json.Marshal(row)
+	require.NoError(t, err)
+	require.JSONEq(t, `{"id": "a", "bytes": 8, "bits_per_weight": 4}`, string(data))
+	row.NLL = 2 // the dense model
+	data, err = json.Marshal(row)
+	require.NoError(t, err)
+	require.JSONEq(t, `{"id": "a", "bytes": 8, "bits_per_weight": 4, "kl": 0, "nll": 2}`, string(data))
 }

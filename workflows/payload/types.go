@@ -2,6 +2,7 @@ package payload
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"time"
 
@@ -253,7 +254,7 @@ type State struct {
 	Started    time.Time     `json:"started,omitzero"`  // when the first run began
 	Reported   time.Time     `json:"reported,omitzero"` // when the parent was last told
 	Time       time.Duration `json:"time,omitempty"`    // that the search may take; 0: no limit
-	Elapsed    time.Duration `json:"elapsed,omitempty"` // from Started to the last step
+	Elapsed    time.Duration `json:"elapsed,omitempty"` // of that, at the last step
 	Machines   []Machine     `json:"machines,omitempty"`
 }
 
@@ -329,13 +330,30 @@ type FrontRow struct {
 	Bytes int64   `json:"bytes"`
 	Bits  float64 `json:"bits_per_weight"`
 
-	objective.Scores[float64] // on search windows
+	objective.Scores[float64] // on search windows; left out of JSON if it has none
 
 	HeldOut *HeldOut `json:"held_out,omitempty"`
 	Uniform *HeldOut `json:"uniform,omitempty"`  // the uniform baseline of about the same size
 	Gain    float64  `json:"gain,omitempty"`     // held-out NLL of Uniform minus held-out NLL of this point
 	GainErr float64  `json:"gain_err,omitempty"` // standard error of the paired difference
 	Healed  *HeldOut `json:"healed,omitempty"`   // the point after it was healed
+}
+
+// Scored reports whether the row has scores on search windows. An answer that prices picked may have
+// none.
+func (r FrontRow) Scored() bool { return r.Scores != objective.Scores[float64]{} }
+
+// MarshalJSON leaves out scores that were not measured, since a KL of 0 would mean a perfect model.
+func (r FrontRow) MarshalJSON() ([]byte, error) {
+	type plain FrontRow
+	if r.Scored() {
+		return json.Marshal(plain(r))
+	}
+	return json.Marshal(struct {
+		plain
+		KL  float64 `json:"kl,omitempty"`
+		NLL float64 `json:"nll,omitempty"`
+	}{plain: plain(r)})
 }
 
 // HeldOut is a measurement on held-out windows, in nats a token.
