@@ -27,7 +27,7 @@ func TestNAS(t *testing.T) {
 	text, out := builtinText(t, 4000), filepath.Join(t.TempDir(), "subnets")
 	task := filepath.Join(t.TempDir(), "task.jsonl")
 	require.NoError(t, os.WriteFile(task, []byte(`{"ctx": "It is", "endings": ["so", "not"], "label": 0}`+"\n"), 0o644))
-	args := []string{"nas", "--task", task, "--model", tiny, "--out", out, "--text", text, "--seq-len", "64", "--max-windows", "16", "--steps", "1", "--budget", "2000", "--widths", "64", "--groups", "1", "--objectives", "decode,error", "--speed-command", "/bin/sh " + speed}
+	args := []string{"nas", "--task", task, "--model", tiny, "--out", out, "--text", text, "--seq-len", "64", "--max-windows", "16", "--steps", "1", "--budget", "2000", "--widths", "64", "--groups", "1", "--objectives", "decode,kl", "--speed-command", "/bin/sh " + speed}
 	o := object(t, env, args...)
 	hasKeys(t, o, "run", "tokens", "seconds", "task")
 	hasKeys(t, o["task"].(map[string]any), "original", "subnet", "rounded")
