@@ -35,7 +35,10 @@ func Compress(ctx context.Context, job Job, o Options) (Result, error) {
 		return Result{}, err
 	}
 	rs.CloseModels() // the work loads its own
-	w := evalworker.NewWorkbench(rs.Options())
+	rs.Commands = p.Job.OwnCommand()
+	work := rs.Options()
+	work.Slots = p.Job.Workers
+	w := evalworker.NewWorkbench(work)
 	defer func() { _ = w.Close() }() // all results are stored already
 	var end payload.RunResult
 	switch {

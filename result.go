@@ -29,6 +29,8 @@ type Point struct {
 	// KL is the divergence from the original on held-out text, in nats a token; nil if it was not
 	// measured.
 	KL *objective.Mean
+	// Numbers are held-out measurements of a job whose fitness is a task's or a command's.
+	Numbers objective.Numbers
 }
 
 // File is a point as a file, or as a folder, that a runtime loads.
@@ -76,7 +78,7 @@ func resultOf(p resolve.RunPlan) (Result, error) {
 func pointOf(c front.Compressed) Point {
 	p := Point{ID: c.ID, Bytes: c.Bytes, Bits: c.Bits, Config: c.Config}
 	if c.HeldOut != nil {
-		p.KL = &c.HeldOut.KL
+		p.KL, p.Numbers = &c.HeldOut.KL, c.HeldOut.Numbers
 	}
 	return p
 }

@@ -64,7 +64,7 @@ func (w *Workbench) Advance(ctx context.Context, in payload.AdvanceInput, report
 	if err != nil {
 		return out, err
 	}
-	if err := allFailed(last); err != nil {
+	if err := allFailed(last, r.Job.FitnessCommand != ""); err != nil {
 		return out, err
 	}
 	var trials []search.Trial
@@ -91,6 +91,11 @@ func (w *Workbench) Advance(ctx context.Context, in payload.AdvanceInput, report
 	monitor := r.Observe(last.Monitor, part)
 	if out.Best, out.Asked = monitor.Best, int64(len(trials)); r.Job.Target == "" {
 		out.BestBytes = monitor.BestBytes
+	}
+	if f := r.Job.Goal(); r.Job.Measures() && in.Step >= 0 { // whose scores can all be compared
+		out.Fitness, out.Best, out.Stage = f.Name(), f.Signed(progress.Best), ""
+	} else if monitor.BestBytes > 0 {
+		out.Fitness = f.Name()
 	}
 	if in.Step >= 0 {
 		archive, err := w.history(r, last, part)
@@ -135,17 +140,15 @@ func (w *Workbench) Advance(ctx context.Context, in payload.AdvanceInput, report
 
 // allFailed returns an error if none of the step's candidates could be scored, with the reason of
 // the first. Single candidates may fail, and lose against the others; if all do, more of them would
-// only spend the budget.
-func allFailed(st rundir.ScoredStep) error {
-	for _, t := range st.Scored {
-		if t.Score.Failed == "" || t.Slope { // a slope can fail where a score does not
-			return nil
-		}
-	}
-	if len(st.Scored) == 0 {
+// only spend the budget. A command has broken down even if the parent still has its old score.
+func allFailed(st rundir.ScoredStep, command bool) error {
+	failed := slices.DeleteFunc(slices.Clone(st.Scored), func(t rundir.ScoredTrial) bool {
+		return t.Score.Failed == "" || t.Slope // a slope can fail where a score does not
+	})
+	if n := len(failed); n == 0 || n < len(st.Scored) && (!command || n < max(4, len(st.Scored)-1)) {
 		return nil
 	}
-	return fault.Mark(fault.ErrCandidate, fmt.Errorf("evalworker: none of the %d candidates of step %d could be scored: %s", len(st.Scored), st.Step, st.Scored[0].Score.Failed))
+	return fault.Mark(fault.ErrCandidate, fmt.Errorf("evalworker: none of the %d candidates of step %d could be scored: %s", len(failed), st.Step, failed[0].Score.Failed))
 }
 
 // medianTokenSeconds returns the median time per token of a step's scores, 0 if there are none.
@@ -188,6 +191,9 @@ func batches(r *rundir.Run, trials []search.Trial, seconds float64, slots int) [
 	size := maxBatch
 	if each > 0 {
 		size = int(min(maxBatch, math.Ceil(batchSeconds/each)))
+	}
+	if r.Job.Measures() { // candidates share nothing there, and take longer than their windows say
+		size = 1
 	}
 	if slots > 1 {
 		size = min(size, (len(trials)+slots*batchesPerSlot-1)/(slots*batchesPerSlot))

@@ -64,7 +64,7 @@ func (w *Workbench) Evaluate(ctx context.Context, in payload.EvaluateInput, repo
 			return out, err
 		}
 		s, ok, err := r.ReadScore(digest)
-		if !ok && a.Part == rundir.PartHeldOut && r.Prepared.Task == "" {
+		if !ok && a.Part == rundir.PartHeldOut && r.Prepared.Task == "" && !r.Job.Measures() {
 			if s, ok = scoreFromBank(r, digest); ok {
 				err = nil
 			}
@@ -72,7 +72,7 @@ func (w *Workbench) Evaluate(ctx context.Context, in payload.EvaluateInput, repo
 		switch {
 		case err != nil && !errors.Is(err, fault.ErrDamaged): // a damaged score is computed again
 			return out, err
-		case ok:
+		case ok && (s.Failed == "" || r.Job.FitnessCommand == ""): // a command may have been mended
 			out.Reused++
 			if s.Failed != "" {
 				out.Failed++
@@ -121,7 +121,7 @@ func storeTrial(r *rundir.Run, t *pendingTrial, out *payload.EvaluateResult) err
 	if err := writeComplete(r, t.score); err != nil {
 		return err
 	}
-	if t.final {
+	if t.final && !r.Job.Measures() {
 		scoreToBank(r, t.score)
 	}
 	if t.score.Failed != "" {

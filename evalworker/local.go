@@ -20,13 +20,16 @@ import (
 // A job.yaml that is written by hand has the defaults of the first version, such as rounding by
 // gptq. New programs should call Compress in the root of this module.
 func RunLocal(ctx context.Context, folder string, budget int64, o Options, report func(activity string, p payload.Progress)) (payload.ReportResult, error) {
-	w := NewWorkbench(o)
-	defer w.Close() // all results are stored already
-	l := &local{bench: w, folder: folder, report: report}
 	job, err := jobs.ReadRun(folder)
 	if err != nil {
 		return payload.ReportResult{}, err
 	}
+	if job.BringsCommand() {
+		o.Commands = job.OwnCommand()
+	}
+	w := NewWorkbench(o)
+	defer func() { _ = w.Close() }() // all results are stored already
+	l := &local{bench: w, folder: folder, report: report}
 	in := RunInput(folder, "", job)
 	in.Budget, in.Time = cmp.Or(budget, in.Budget), 0
 	return l.run(ctx, in)

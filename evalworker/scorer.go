@@ -125,8 +125,8 @@ func (g *scorer) score(ctx context.Context, group []*pendingTrial) error {
 		}
 	}
 	for i, t := range group {
-		if t.final && t.score.Failed == "" {
-			if err := score.AnswerTask(ctx, g.run, g.slot, t.score.Digest, candidates[i], g.report); err != nil {
+		if t.score.Failed == "" {
+			if err := g.measure(ctx, t, candidates[i]); err != nil {
 				return err
 			}
 		}

@@ -40,6 +40,9 @@ func (b SearchBench) jobs(job jobs.Run) (all []jobs.Run, err error) {
 	if evolves && !slices.Contains(b.Methods, jobs.MethodEvoPress) {
 		return nil, fault.BadSetting("methods", "the job has settings of %s, which is not among them", jobs.MethodEvoPress)
 	}
+	if job.Measures() {
+		return nil, fault.BadSetting("fitness", "searches are compared by tokens of a text, which %s does not depend on", job.Fitness)
+	}
 	job.Refine = "" // for which a search would skip its steps
 	for i, method := range b.Methods {
 		run := job

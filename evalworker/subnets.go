@@ -27,7 +27,17 @@ const SortTokens = 1 << 14
 
 // RunInput returns the input of the workflow that carries out a run.
 func RunInput(folder, id string, j jobs.Run) payload.RunInput {
-	return payload.RunInput{Folder: folder, ID: id, Model: j.ModelName(), Space: j.Space, Target: j.Target, Method: j.Method, Seed: j.Seed, Budget: j.Budget, Time: j.Time, Heal: j.Heal, Refine: j.Refines()}
+	return payload.RunInput{Folder: folder, ID: id, Model: j.ModelName(), Space: j.Space, Target: j.Target, Method: j.Method, Seed: j.Seed, Budget: j.Budget, Time: j.Time, Heal: j.Heal, Refine: j.Refines(),
+		Needs: needsOf(j)}
+}
+
+// needsOf returns what workers must have for a job.
+func needsOf(j jobs.Run) payload.Needs {
+	n := payload.Needs{Command: j.CommandID()}
+	if search.IsOwn(j.Method) {
+		n.Optimizer = j.Method
+	}
+	return n
 }
 
 // FinetuneInput returns the input of the workflow that carries out a training.

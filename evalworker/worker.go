@@ -3,6 +3,7 @@ package evalworker
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"go.temporal.io/sdk/worker"
 
 	"github.com/paretopress/paretopress/evalworker/remote"
+	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows"
 )
 
@@ -110,7 +112,7 @@ func (w *Worker) Start() error {
 		all = append(all, workflows.NewKeyedWorker(w.client, key))
 	}
 	for _, key := range append([]string{""}, w.keys...) {
-		for _, q := range w.queues {
+		for _, q := range w.allQueues() {
 			var gate func(context.Context) error
 			if q.shared && service != nil {
 				gate = service.gate
@@ -128,6 +130,21 @@ func (w *Worker) Start() error {
 		w.polling = append(w.polling, one)
 	}
 	return nil
+}
+
+// allQueues returns the worker's queues and their variants for jobs that need one of its commands or
+// optimisers.
+func (w *Worker) allQueues() []queue {
+	all := slices.Clone(w.queues)
+	for _, need := range append(search.Registered(), slices.Sorted(maps.Keys(w.bench.host.Options.Commands))...) {
+		for _, q := range w.queues {
+			if q.name != workflows.IntakeQueue {
+				q.name = workflows.Needing(q.name, need)
+				all = append(all, q)
+			}
+		}
+	}
+	return all
 }
 
 // announce announces the worker in its store until it stops, unless it is sick. An announcement

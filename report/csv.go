@@ -3,9 +3,11 @@ package report
 import (
 	"encoding/csv"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/paretopress/paretopress/objective"
 )
@@ -22,8 +24,24 @@ func columns() []string {
 	return append(head, "ppl", "ppl_err", "method", "seed", "generation", "tokens", "kind", "name", "survivor", "sparsity")
 }
 
+// numberPrefix begins the columns of a task's or a command's numbers, whose names may be any.
+const numberPrefix = "fitness."
+
+// with adds such numbers to the record.
+func (r record) with(numbers objective.Numbers) record {
+	for name, v := range numbers {
+		r[numberPrefix+name] = number(v)
+	}
+	return r
+}
+
 func writeRecords(w io.Writer, records []record) error {
-	head := columns()
+	head, own := columns(), record{}
+	for _, r := range records {
+		maps.Copy(own, r)
+	}
+	maps.DeleteFunc(own, func(name, _ string) bool { return !strings.HasPrefix(name, numberPrefix) })
+	head = append(head, slices.Sorted(maps.Keys(own))...)
 	rows := [][]string{head}
 	for _, r := range records {
 		row := make([]string, len(head))
@@ -64,7 +82,7 @@ func WriteCSV(w io.Writer, runs []Run) error {
 	for _, run := range runs {
 		var list []record
 		for _, t := range run.Trials {
-			list = append(list, t.record())
+			list = append(list, t.record().with(t.Numbers))
 		}
 		for _, m := range run.Models {
 			if !m.Searched || len(run.Trials) == 0 { // else its evaluation is above
@@ -72,7 +90,7 @@ func WriteCSV(w io.Writer, runs []Run) error {
 			}
 		}
 		if run.Original != nil {
-			list = append(list, heldOutRecord(KindOriginal, KindOriginal, run.DenseBytes, 16, *run.Original))
+			list = append(list, heldOutRecord(KindOriginal, KindOriginal, run.DenseBytes, 16, *run.Original).with(run.OriginalNumbers))
 		}
 		for _, r := range list {
 			r["run"], r["method"], r["seed"] = run.ID, run.Method, strconv.FormatUint(run.Seed, 10)
@@ -111,7 +129,7 @@ func (m Model) records(run Run) (list []record) {
 		kinds = []string{"front"}
 	}
 	for _, kind := range kinds {
-		r := heldOutRecord(kind, m.ID, m.Bytes, m.Bits, m.Scores)
+		r := heldOutRecord(kind, m.ID, m.Bytes, m.Bits, m.Scores).with(m.Numbers)
 		if r["name"] = m.Name; slices.Contains(m.Presets, kind) {
 			r["kind"], r["name"] = "preset", kind
 		}

@@ -4,6 +4,10 @@ import "github.com/paretopress/paretopress/objective"
 
 // Run is what a report shows of a run. As JSON it is the data of the HTML report.
 type Run struct {
+	// Fitness is what the search went by, if not KL. OriginalNumbers are as Model.Numbers.
+	Fitness         objective.Fitness `json:"fitness,omitempty"`
+	OriginalNumbers objective.Numbers `json:"original_numbers,omitempty"`
+
 	ID         string  `json:"id"`                    // names the run on the command line
 	Model      string  `json:"model"`                 // name of the model
 	Target     string  `json:"target"`                // of the search; empty: the whole front
@@ -110,6 +114,8 @@ type Model struct {
 	// nil for a model that was measured as a file.
 	Levels []int `json:"levels"`
 
+	Numbers objective.Numbers `json:"numbers,omitempty"` // of a task or a command, where Scores are from
+
 	objective.Scores[objective.Mean]
 	*objective.PerToken // on held-out text
 }
@@ -122,7 +128,8 @@ type Trial struct {
 	Bits  float64 `json:"bits"`  // as in Model
 	Spent int64   `json:"spent"` // tokens of all trials up to this one
 	// Selection is nil unless it was read from the log, which only tables need.
-	Selection *Selection `json:"-"`
+	Selection *Selection        `json:"-"`
+	Numbers   objective.Numbers `json:"-"` // as in Model
 	// Scores are means on the windows of this trial, in nats per token; nil if it failed.
 	objective.Scores[*float64]
 }

@@ -19,6 +19,8 @@ type Evaluation struct {
 
 	objective.Scores[float64] // means over the text that it was scored on
 
+	Numbers objective.Numbers `json:"numbers,omitempty"` // of a task or a command
+
 	Tokens int64 `json:"tokens"` // tokens of that text
 	Failed bool  `json:"failed,omitempty"`
 }

@@ -43,6 +43,7 @@ type evoState struct {
 	Stage int         `json:"stage"`
 	Pool  []Candidate `json:"pool,omitempty"`
 	Round *round      `json:"round,omitempty"`
+	First []Candidate `json:"first,omitempty"` // replaces the starts of the first rung, until asked for
 }
 
 const initialStage = -1
@@ -51,7 +52,7 @@ const initialStage = -1
 type rung struct {
 	Target      Target    `json:"target"`
 	Parent      Candidate `json:"parent,omitempty"`
-	Best        float64   `json:"best"` // KL of the parent when it was last scored
+	Best        float64   `json:"best"` // loss of the parent when it was last scored
 	Generations int       `json:"generations"`
 	Alone       bool      `json:"alone,omitempty"` // the parent has no neighbours, so nothing is left to try
 }
@@ -65,7 +66,11 @@ func newEvoPress(job Job, schedule Schedule, targets []Target, turn int) (*evoPr
 	for _, t := range targets {
 		e.Rungs = append(e.Rungs, rung{Target: t})
 	}
-	return e, e.prepare()
+	err := e.prepare()
+	if err == nil && job.Fixed && job.Table != nil {
+		e.First = e.space.picks(e.goals[0], job.Table, schedule.Initial.Keep, e.RNG)
+	}
+	return e, err
 }
 
 // prepare sets the fields that are not part of the state.
@@ -170,6 +175,10 @@ func (e *evoPress) affords(windows, budget int64) bool {
 // they are random adaptations of the solution of the rung before. If only one candidate meets the
 // target, it returns that one.
 func (e *evoPress) starts() []Candidate {
+	if first := e.First; first != nil {
+		e.First = nil
+		return first
+	}
 	g := e.goals[e.On]
 	goals, err := e.space.goalsOf(e.Rungs[e.On].Target)
 	if err != nil || e.On > 0 {
@@ -274,7 +283,7 @@ func (e *evoPress) selectParent(round *round) {
 			continue
 		}
 		if res := round.Results[i]; !res.Failed {
-			r.Parent, r.Best = best, res.KL
+			r.Parent, r.Best = best, res.Loss()
 		} else if r.Parent == nil {
 			r.Parent = best
 		}
@@ -342,7 +351,7 @@ func restoreEvoPress(space *Space, state []byte) (Optimizer, error) {
 			return nil, err
 		}
 	}
-	cands := slices.Clone(e.Pool)
+	cands := slices.Concat(e.Pool, e.First)
 	for i, r := range e.Rungs {
 		if r.Parent != nil {
 			cands = append(cands, r.Parent)

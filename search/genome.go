@@ -97,10 +97,7 @@ func survivors(r *round, keep int, rng *rand.Rand) []Candidate {
 			}
 			return -1
 		}
-		if !x.Failed && x.KL != y.KL {
-			return cmp.Compare(x.KL, y.KL)
-		}
-		return cmp.Compare(a, b)
+		return cmp.Or(cmp.Compare(x.Loss(), y.Loss()), cmp.Compare(x.KL, y.KL), cmp.Compare(a, b))
 	})
 	// Eaopt sorts by fitness. Use the place in this order as the fitness, since eaopt's sort is not
 	// stable and a failed trial has no score.

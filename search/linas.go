@@ -3,6 +3,7 @@ package search
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"gonum.org/v1/gonum/stat"
 )
@@ -25,9 +26,13 @@ func (n *nsga2) predicted() (next []Candidate, estimates []float64) {
 	var values []float64
 	seen := map[string]bool{}
 	every := float64(max(1, float64(len(n.Scored))/linasKnown))
+	scale := func(loss float64) float64 { return math.Log(max(loss, 1e-9)) }
+	if slices.ContainsFunc(n.Scored, func(x individual) bool { return x.Loss < -1e-6 }) { // a user's fitness
+		scale = func(loss float64) float64 { return loss }
+	}
 	for i, x := range n.Scored {
 		if float64(i) >= float64(every*float64(len(known))) {
-			known, values = append(known, x.Candidate), append(values, math.Log(max(x.KL, 1e-9)))
+			known, values = append(known, x.Candidate), append(values, scale(x.Loss))
 		}
 		seen[x.Candidate.String()] = true
 	}
@@ -52,7 +57,7 @@ func (n *nsga2) predicted() (next []Candidate, estimates []float64) {
 	}
 	for _, i := range n.rank(evolving.Population) {
 		if x := evolving.Population[i]; !seen[x.Candidate.String()] {
-			next, estimates = append(next, x.Candidate), append(estimates, x.KL)
+			next, estimates = append(next, x.Candidate), append(estimates, x.Loss)
 		}
 	}
 	return next, estimates
@@ -63,7 +68,7 @@ func (n *nsga2) judge(results []*Result) {
 	var x, y []float64
 	for i, r := range results {
 		if !r.Failed && i < len(n.Estimates) {
-			x, y = append(x, n.Estimates[i]), append(y, r.KL)
+			x, y = append(x, n.Estimates[i]), append(y, r.Loss())
 		}
 	}
 	n.Estimates, n.Agreement = nil, ""

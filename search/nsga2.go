@@ -25,20 +25,21 @@ type nsga2 struct {
 
 // nsga2State is the content of [Optimizer.State].
 type nsga2State struct {
-	Method     string       `json:"method"`
-	Space      string       `json:"space"` // digest
-	SeqLen     int          `json:"seq_len"`
-	Windows    int          `json:"windows"`
-	Minibatch  []int        `json:"minibatch"` // windows that every trial is scored on
-	Size       int          `json:"size"`      // of the population
-	Population []individual `json:"population,omitempty"`
-	RNG        *generator   `json:"rng"`
-	NextID     int          `json:"next_id"`
-	Tokens     int64        `json:"tokens"`
-	Generation int          `json:"generation"`
-	First      []Candidate  `json:"first,omitempty"` // the first population, until it is asked for
-	Picks      []Candidate  `json:"picks,omitempty"` // the table's, until there is a population
-	Round      *round       `json:"round,omitempty"`
+	Method      string       `json:"method"`
+	Space       string       `json:"space"` // digest
+	SeqLen      int          `json:"seq_len"`
+	Windows     int          `json:"windows"`
+	Minibatch   []int        `json:"minibatch"`             // windows that every trial is scored on
+	Size        int          `json:"size"`                  // of the population
+	Generations int          `json:"generations,omitempty"` // after the first population, at most; 0: no limit
+	Population  []individual `json:"population,omitempty"`
+	RNG         *generator   `json:"rng"`
+	NextID      int          `json:"next_id"`
+	Tokens      int64        `json:"tokens"`
+	Generation  int          `json:"generation"`
+	First       []Candidate  `json:"first,omitempty"` // the first population, until it is asked for
+	Picks       []Candidate  `json:"picks,omitempty"` // the table's, until there is a population
+	Round       *round       `json:"round,omitempty"`
 	// For method linas:
 	Scored    []individual `json:"scored,omitempty"`    // all candidates so far
 	Estimates []float64    `json:"estimates,omitempty"` // for the candidates of Round
@@ -48,7 +49,7 @@ type nsga2State struct {
 // individual is a scored candidate.
 type individual struct {
 	Candidate Candidate `json:"candidate"`
-	KL        float64   `json:"kl"`
+	Loss      float64   `json:"kl"` // see [Result.Loss]
 }
 
 const (
@@ -68,13 +69,16 @@ func newNSGA2(method string, job Job) (*nsga2, error) {
 		Method: method, Space: job.Space.Digest(), SeqLen: job.SeqLen, Windows: job.Windows, RNG: newGenerator(job.Seed, 7),
 		Size: int(min(max(evaluations/nsga2Generations, nsga2Least), nsga2Most)) / 2 * 2,
 	}}
+	if n.Generations = job.Settings.Generations; job.Fixed {
+		n.Size, n.Windows = FixedOffspring, 1
+	}
 	if size := job.Settings.Population; size != 0 {
 		if n.Size = size; size < 4 || size > nsga2Limit || size%2 != 0 {
 			return nil, fmt.Errorf("search: a population of %d, want an even number from 4 to %d", size, nsga2Limit)
 		}
 	}
 	windows := evaluations / nsga2Generations / int64(n.Size)
-	n.Minibatch = n.RNG.minibatch(int(min(max(windows, 1), 16)), job.Windows)
+	n.Minibatch = n.RNG.minibatch(int(min(max(windows, 1), 16)), n.Windows)
 	add := func(c Candidate) {
 		if !slices.ContainsFunc(n.First, c.Equal) {
 			n.First = append(n.First, c)
@@ -102,6 +106,10 @@ func newNSGA2(method string, job Job) (*nsga2, error) {
 // Ask implements [Optimizer].
 func (n *nsga2) Ask(budget int64) []Trial {
 	if n.Round == nil {
+		if n.Generations > 0 && n.Generation > n.Generations {
+			n.ended = fmt.Sprintf("all %d generations are done", n.Generations)
+			return nil
+		}
 		next := n.First
 		if next == nil {
 			before := *n.RNG.pcg
@@ -180,7 +188,7 @@ func (n *nsga2) Tell(results []Result) error {
 	all := n.Population
 	for i, r := range n.Round.Results {
 		if !r.Failed {
-			all = append(all, individual{n.Round.Candidates[i], r.KL})
+			all = append(all, individual{n.Round.Candidates[i], r.Loss()})
 		}
 	}
 	if n.Method == methodLINAS {
@@ -209,7 +217,7 @@ func (n *nsga2) survive(all []individual) {
 func (n *nsga2) rank(all []individual) []int {
 	points := make([][]float64, len(all))
 	for i, x := range all {
-		points[i] = []float64{float64(n.space.Bytes(x.Candidate)), x.KL}
+		points[i] = []float64{float64(n.space.Bytes(x.Candidate)), x.Loss}
 	}
 	left := make([]int, len(all))
 	for i := range left {
@@ -258,12 +266,12 @@ func (n *nsga2) Progress() Progress {
 	}
 	size := func(x individual) float64 { return float64(n.space.Bytes(x.Candidate)) }
 	order := slices.Clone(n.Population)
-	slices.SortStableFunc(order, func(x, y individual) int { return cmp.Or(cmp.Compare(size(x), size(y)), cmp.Compare(x.KL, y.KL)) })
+	slices.SortStableFunc(order, func(x, y individual) int { return cmp.Or(cmp.Compare(size(x), size(y)), cmp.Compare(x.Loss, y.Loss)) })
 	var front []individual
 	var points [][]float64
 	for _, x := range order { // from small to large: each must be better than all before it
-		if len(front) == 0 || x.KL < front[len(front)-1].KL {
-			front, points = append(front, x), append(points, []float64{size(x), x.KL})
+		if len(front) == 0 || x.Loss < front[len(front)-1].Loss {
+			front, points = append(front, x), append(points, []float64{size(x), x.Loss})
 		}
 	}
 	picked := make([]int, len(front))
@@ -275,8 +283,8 @@ func (n *nsga2) Progress() Progress {
 	}
 	for k, i := range picked {
 		p.Incumbents = append(p.Incumbents, front[i].Candidate.Clone())
-		if k == 0 || front[i].KL < p.Best {
-			p.Best = front[i].KL
+		if k == 0 || front[i].Loss < p.Best {
+			p.Best = front[i].Loss
 		}
 	}
 	return p

@@ -49,13 +49,25 @@ type Trial struct {
 type Result struct {
 	ID int `json:"id"`
 
-	objective.Scores[float64] // means; the search minimises the first
+	objective.Scores[float64] // means
+
+	// Fitness, if not nil, is minimised in place of the KL divergence, which then only breaks ties.
+	// Method guided ignores it.
+	Fitness *float64 `json:"fitness,omitempty"`
 
 	// Slope has the changes of the KL divergence to first order, in nats per token, when a unit
 	// goes to another level: for each unit, one for each of its levels. With a table that is
 	// sampled, each unit has one, for the weights without any error.
 	Slope  [][]float32 `json:"slope,omitempty"`
 	Failed bool        `json:"failed,omitempty"` // no score could be had
+}
+
+// Loss returns the number that the search minimises.
+func (r Result) Loss() float64 {
+	if r.Fitness != nil {
+		return *r.Fitness
+	}
+	return r.KL
 }
 
 // ok reports whether r has finite scores.
@@ -65,7 +77,7 @@ func (r Result) ok() bool {
 			return false
 		}
 	}
-	return !r.Failed
+	return !r.Failed && !math.IsNaN(r.Loss()) && !math.IsInf(r.Loss(), 0)
 }
 
 // Progress is the progress of a search.
@@ -73,7 +85,7 @@ type Progress struct {
 	Generation int         `json:"generation"`      // generations completed
 	Stage      string      `json:"stage,omitempty"` // for display: "initial", "stage 2 of 3"
 	Tokens     int64       `json:"tokens"`          // tokens of the trials told so far
-	Best       float64     `json:"best"`            // KL of the best candidate when last scored; 0 before
+	Best       float64     `json:"best"`            // [Result.Loss] of the best candidate when last scored; 0 before
 	Incumbents []Candidate `json:"incumbents"`      // current answers of the search, one per target
 	Ended      string      `json:"ended,omitempty"` // why more budget is of no use; empty if it is
 }
@@ -106,6 +118,10 @@ type Job struct {
 	Schedule *Schedule
 	// Settings change the one schedule or the other, or the population.
 	Settings Settings
+	// Fixed says that the fitness of a candidate is the same on any windows, as that of a task or a
+	// command is. Each trial then has one window, always the same, and evopress begins with the
+	// picks of Table if there is one.
+	Fixed bool
 }
 
 // maxText is the maximum number of tokens in a window and of windows in a split.
@@ -119,7 +135,7 @@ const (
 	methodRandom   = "random"
 )
 
-// Methods lists the methods that [New] knows.
+// Methods lists the methods that [New] knows beside those of [Register].
 func Methods() []string {
 	return []string{methodGuided, methodEvoPress, methodNSGA2, methodLINAS, methodRandom}
 }
@@ -145,8 +161,8 @@ func (e *TargetError) Unwrap() error { return e.Err }
 //
 // If no candidate meets the target, the error wraps [ErrUnreachable] and names the possible range.
 func New(method string, job Job) (Optimizer, error) {
-	if !slices.Contains(Methods(), method) {
-		return nil, fmt.Errorf("search: unknown method %q, want one of %q", method, Methods())
+	if known := append(Methods(), Registered()...); !slices.Contains(known, method) {
+		return nil, fmt.Errorf("search: unknown method %q, want one of %q", method, known)
 	}
 	if err := job.Space.Validate(); err != nil {
 		return nil, err
@@ -158,6 +174,13 @@ func New(method string, job Job) (Optimizer, error) {
 	}
 	if job.SeqLen < 1 || job.SeqLen > maxText || job.Windows < 1 || job.Windows > maxText {
 		return nil, fmt.Errorf("search: %d windows of %d tokens to score candidates on, want 1 to %d of both", job.Windows, job.SeqLen, maxText)
+	}
+	if job.Fixed {
+		job.Windows = 1
+	}
+	if m, ok := own[method]; ok {
+		o, err := m.New(job)
+		return ownOptimizer{o, method}, err
 	}
 	if method == methodGuided {
 		return newGuided(job)
@@ -183,6 +206,9 @@ func New(method string, job Job) (Optimizer, error) {
 func (j Job) schedule() (Schedule, error) {
 	if j.Schedule != nil {
 		return j.withSettings(*j.Schedule)
+	}
+	if j.Fixed {
+		return j.fixedSchedule()
 	}
 	schedule, err := ScheduleFor(j.Space.Kind, j.Budget, j.SeqLen, j.Windows)
 	if err != nil {
@@ -228,6 +254,9 @@ func Restore(space *Space, table *Table, state []byte) (Optimizer, error) {
 	}
 	if err := space.Validate(); err != nil {
 		return nil, err
+	}
+	if IsOwn(head.Method) {
+		return restoreOwn(space, table, state)
 	}
 	switch head.Method {
 	case methodGuided:

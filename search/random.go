@@ -80,8 +80,8 @@ func (r *randomSearch) Tell(results []Result) error {
 	}
 	at := &r.Rungs[r.Generation%len(r.Rungs)]
 	for i, res := range r.Round.Results {
-		if !res.Failed && (at.Parent == nil || res.KL < at.Best) {
-			at.Parent, at.Best = r.Round.Candidates[i], res.KL
+		if !res.Failed && (at.Parent == nil || res.Loss() < at.Best) {
+			at.Parent, at.Best = r.Round.Candidates[i], res.Loss()
 		}
 	}
 	at.Generations++

@@ -16,7 +16,7 @@ type Settings struct {
 	Tokens      []int // that each stage scores a candidate on, rounded up to whole windows
 	Mutations   int   // level switches in a child, at most
 
-	Population int // of nsga2 and linas, which have none of the others: even, and at least 4
+	Population int // of nsga2 and linas, which have only Generations of the others: even, and at least 4
 }
 
 // apply returns a schedule with the settings, for windows of seqLen tokens.
@@ -53,6 +53,8 @@ type Plan struct {
 	// has; nil if none was.
 	Wanted *Schedule `json:"wanted,omitempty"`
 
+	Fixed bool `json:"fixed,omitempty"` // see [Job.Fixed]
+
 	Population int `json:"population,omitempty"` // of nsga2 and linas
 	Windows    int `json:"windows,omitempty"`    // that these score a candidate on
 }
@@ -60,7 +62,7 @@ type Plan struct {
 // PlanOf returns the plan of a search that [New] accepts; nil for guided and random, which are not
 // evolutionary.
 func PlanOf(method string, job Job) (*Plan, error) {
-	p := &Plan{Method: method, SeqLen: job.SeqLen}
+	p := &Plan{Method: method, SeqLen: job.SeqLen, Fixed: job.Fixed}
 	switch method {
 	case methodNSGA2, methodLINAS: // which begin with a knapsack's picks
 		n, err := newNSGA2(method, job)
@@ -74,7 +76,7 @@ func PlanOf(method string, job Job) (*Plan, error) {
 		if err != nil {
 			return nil, err
 		}
-		p.Schedule, p.Published = &s, !s.Exchange && len(s.Merge) == 0 && job.Target != (Target{})
+		p.Schedule, p.Published = &s, !job.Fixed && !s.Exchange && len(s.Merge) == 0 && job.Target != (Target{})
 		job.Windows = maxText
 		if wanted, _ := job.schedule(); len(wanted.Stages) > 0 && !slices.Equal(wanted.Stages, s.Stages) { // the budget may not afford it
 			p.Wanted = &wanted
@@ -87,7 +89,12 @@ func PlanOf(method string, job Job) (*Plan, error) {
 // String describes the plan in one line.
 func (p Plan) String() string {
 	s := p.Schedule
-	if s == nil {
+	switch {
+	case p.Fixed && s == nil:
+		return fmt.Sprintf("a variant of %s that begins with the mixes that prices pick: a population of %d, each measured once", p.Method, p.Population)
+	case p.Fixed:
+		return fmt.Sprintf("a variant of EvoPress that begins with the mixes that prices pick: %d offspring of up to %d mutations, each measured once", s.Offspring, s.Flips)
+	case s == nil:
 		return fmt.Sprintf("a variant of %s that begins with the mixes that prices pick: a population of %d, each scored on %d tokens", p.Method, p.Population, p.Windows*p.SeqLen)
 	}
 	text := "EvoPress's algorithm"

@@ -56,6 +56,7 @@ type pipeline struct {
 
 // take sets the input of a run that has not done anything yet.
 func (p *pipeline) take(in payload.RunInput) {
+	in.Tuning.Needs = in.Needs
 	p.in, p.control.Budget = in, p.control.Budget+in.Budget // which may have been extended during the intake
 	p.status = payload.Status{Folder: in.Folder, Phase: payload.PhasePrepare, Model: in.Model, Space: in.Space, Time: in.Time, Heals: in.Heal != "", Refines: in.Refine}
 	p.batches = batches{ // of the finalists, which are scored even after a stop of the search

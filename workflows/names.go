@@ -30,6 +30,15 @@ func NeedsFolder(queue string) bool {
 	return strings.HasPrefix(queue, homePrefix) || strings.HasPrefix(queue, hostPrefix)
 }
 
+// Needing returns the queue that takes the place of another for steps that need a command or an
+// optimiser: see [payload.Needs]. Without one it is the same queue.
+func Needing(queue, need string) string {
+	if need == "" {
+		return queue
+	}
+	return queue + "/needs-" + need
+}
+
 // Keyed returns the queue that takes the place of another for jobs that are encrypted with the key
 // that has an id. Without one it is the same queue.
 func Keyed(queue, key string) string {

@@ -16,7 +16,7 @@ import (
 func activity(ctx workflow.Context, t payload.Tuning, name, summary string, attempts int) workflow.Context {
 	t = t.WithDefaults()
 	return workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
-		TaskQueue:           Keyed(queue(t.Queues, name), t.Key),
+		TaskQueue:           Keyed(Needing(queue(t.Queues, name), needOf(t.Needs, name)), t.Key),
 		StartToCloseTimeout: t.Timeout,
 		HeartbeatTimeout:    t.Heartbeat,
 		WaitForCancellation: true,
@@ -54,6 +54,17 @@ func queue(q payload.Queues, name string) string {
 		return q.Pool
 	}
 	return q.Home
+}
+
+// needOf returns what a worker must have for an activity, or an empty string.
+func needOf(n payload.Needs, name string) string {
+	switch {
+	case name == ActivityEvaluate:
+		return n.Command
+	case InPool(name):
+		return ""
+	}
+	return n.Optimizer
 }
 
 // rounds limits how often an activity is sent again after its worker died at every attempt: workers

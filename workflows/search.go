@@ -197,7 +197,7 @@ func upsert(ctx workflow.Context, in payload.RunInput, phase string, st *payload
 	if st != nil && len(st.Front) > 0 {
 		u = append(u, AttributeGeneration.ValueSet(int64(st.Generation)))
 	}
-	if st != nil && st.Best > 0 {
+	if st != nil && st.Best > 0 && st.Fitness == "" {
 		u = append(u, AttributeBest.ValueSet(st.Best))
 	}
 	return workflow.UpsertTypedSearchAttributes(ctx, u...)

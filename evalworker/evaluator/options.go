@@ -26,6 +26,9 @@ type Options struct {
 	// Evaluators are those that there are beside [Engine], by name. They also score models of which no
 	// more is known than the list of their matrices.
 	Evaluators map[string]Loader
+	// Commands are the command lines that may measure the fitness of jobs, by the names that jobs
+	// give. A worker is sent no candidates of a job with another one. [none]
+	Commands map[string]string
 	// Try runs a GGUF file that has just been written. [files are not run]
 	Try Trier
 	// Check times the files of a finished run and checks their answers. [that is left out]

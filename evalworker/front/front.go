@@ -38,6 +38,10 @@ type Front struct {
 	Failed      int       `json:"failed"`          // evaluations without a score
 	Tokens      int64     `json:"tokens"`          // tokens that candidates were evaluated on in the search
 	Ended       string    `json:"ended,omitempty"` // why the search ended before its budget was spent; empty if it was
+	// Fitness is what the search went by, if not KL. Failures has the first few candidates on which
+	// its command has failed, and why.
+	Fitness  objective.Fitness `json:"fitness,omitempty"`
+	Failures []string          `json:"failures,omitempty"`
 	// Hypervolume is the hypervolume of the search's front, with KL on the windows of the search,
 	// for the objectives bytes/DenseBytes and KL and the reference point (1, ln of the vocabulary
 	// size), which is the same for every run on the model.
@@ -63,7 +67,7 @@ type Front struct {
 // and that the first of the job's objectives that is not a size or a time picks among models.
 func (f Front) Of(job jobs.Run) Front {
 	f.denseName, f.quality = job.DenseName(), objective.Objective{}
-	for _, name := range slices.Backward(job.Objectives) {
+	for _, name := range slices.Backward(job.FrontObjectives()) {
 		for _, o := range append(objective.List(), objective.Error) {
 			if o.Name == name {
 				f.quality = o
@@ -93,6 +97,8 @@ type Measured struct {
 	*objective.PerToken // only with scores on held-out text
 
 	Domains []DomainScore `json:"domains,omitempty"` // of held-out text, if the job has several texts
+
+	Numbers objective.Numbers `json:"numbers,omitempty"` // if the fitness is a task's or a command's
 
 	Task *TaskScore `json:"task,omitempty"` // on the job's task; only with scores on held-out text
 }
@@ -187,7 +193,10 @@ type Baseline struct {
 	// weight-error (the least weight error, as llama.cpp chooses), gradient-error (the least
 	// (gradient · error)², as llamap does), owl (a lower sparsity for blocks with many outliers),
 	// or the name of the preset of llama.cpp that has these types, such as Q4_K_M.
+	// A search by a task or a command also has first-pick, the mix that it began with.
 	Kinds []string `json:"kinds"`
+	// Search is as in [Point], if such a search has measured the baseline.
+	Search *Measured `json:"search,omitempty"`
 }
 
 // Start returns the command that runs the file of a run with a budget of memory, with one of the

@@ -123,6 +123,8 @@ func (f Front) order(a, b Model) int {
 	by := 0
 	switch x, y := a.HeldOut, b.HeldOut; {
 	case x == nil || y == nil:
+	case x.Numbers != nil && y.Numbers != nil:
+		by = cmp.Compare(f.Fitness.Signed(x.Numbers[f.Fitness.Name()]), f.Fitness.Signed(y.Numbers[f.Fitness.Name()]))
 	case f.quality == objective.NLL:
 		by = cmp.Compare(x.NLL.Value, y.NLL.Value)
 	case f.quality == objective.Error && x.Task != nil && y.Task != nil:
@@ -240,7 +242,7 @@ func (f Front) within(bytes float64) (best Model, err error) {
 			}
 		}
 	}
-	if measured && best.Delta == "" && (!found || f.quality != objective.NLL && f.quality != objective.Error) {
+	if measured && best.Delta == "" && (!found || f.Fitness == "" && f.quality != objective.NLL && f.quality != objective.Error) {
 		for _, p := range f.Points {
 			if p.HeldOut == nil && float64(p.Bytes) <= bytes && float64(p.Bytes) >= muchLarger*float64(best.Bytes) && p.searched() < searched {
 				best, found, searched = f.forms(p)[0], true, p.searched()

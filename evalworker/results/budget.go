@@ -176,7 +176,7 @@ func (f *finalBuilder) rank(r Role) int {
 		return slices.Contains(f.answers, front.PointID(f.run.Phenotype(f.final.Trials[r.Trial].Candidate)))
 	}
 	switch {
-	case r.Role == RoleDense, r.Role == RolePoint && answer():
+	case f.run.Job.Measures(), r.Role == RoleDense, r.Role == RolePoint && answer():
 		return rankAnswer
 	case r.Role == RoleUniform && slices.Contains(f.answers, r.Of), export.PresetOf(r.Role) != "" && f.run.Job.Target != "":
 		return rankCompared

@@ -103,7 +103,7 @@ func newReportBuilder(r *rundir.Run, in payload.ReportInput, asks ...string) (*r
 	if r.Prepared.Task == "" {
 		return rep, nil
 	}
-	rep.task, _, err = task.Read(filepath.Join(r.Folder, jobdir.Task))
+	rep.task, err = score.Questions(r, rundir.PartHeldOut)
 	return rep, err
 }
 
@@ -140,6 +140,7 @@ type reportBuilder struct {
 	last     map[string]rundir.Score // last score of each phenotype in the search
 	steps    int
 	failed   int
+	failures []string // the first reasons, if the job has a command
 	progress search.Progress
 	finals   []*finalScore          // in the order of the final ask
 	final    map[string]*finalScore // the same by phenotype
@@ -172,6 +173,8 @@ type Evaluation struct {
 	Tokens    int64            `json:"tokens"`  // scored positions
 
 	objective.Scores[*float64] // null if it failed
+
+	Numbers objective.Numbers `json:"numbers,omitempty"` // of a task or a command
 
 	Failed string `json:"failed,omitempty"`
 }
@@ -216,14 +219,25 @@ func (p *reportBuilder) readLog(last int) error {
 func (p *reportBuilder) add(st rundir.ScoredStep, i int, e search.Evaluation) {
 	t, s := st.Scored[i].Trial, st.Scored[i].Score
 	line := Evaluation{Step: st.Step, ID: t.ID, Candidate: t.Candidate, Levels: e.Digest, Bytes: e.Bytes,
-		Bits: p.run.Space.BitsPerWeight(t.Candidate), Windows: s.Windows, Tokens: e.Tokens, Failed: s.Failed}
+		Bits: p.run.Space.BitsPerWeight(t.Candidate), Windows: s.Windows, Tokens: e.Tokens, Numbers: e.Numbers, Failed: s.Failed}
 	if e.Failed {
 		p.failed++
+		p.noteFailure(s)
 	} else {
 		line.Scores = objective.Map(e.Scores, func(v float64) *float64 { return &v })
 		p.last[e.Digest] = s
 	}
 	p.lines.Write(durable.EncodeJSON(line))
+}
+
+// maxFailures is the number of failures of a command that a front names.
+const maxFailures = 5
+
+// noteFailure keeps the reason for which a command gave a candidate no score.
+func (p *reportBuilder) noteFailure(s rundir.Score) {
+	if s.Failed != "" && p.run.Job.FitnessCommand != "" && len(p.failures) < maxFailures && !slices.Contains(p.failures, s.Failed) {
+		p.failures = append(p.failures, s.Failed)
+	}
 }
 
 // readFinal reads the held-out scores of the candidates in final.json, or in another such file. For
@@ -259,7 +273,7 @@ func (p *reportBuilder) readFinal(name string) error {
 			return fmt.Errorf("evalworker: candidate %d of %s has no score", i, name)
 		}
 		f := &finalScore{candidate: t.Candidate, phenotype: phenotype}
-		if ok && s.Failed == "" {
+		if p.noteFailure(s); ok && s.Failed == "" {
 			f.score, f.answers = &s, r.ReadAnswers(digest)
 		}
 		p.finals = append(p.finals, f)
@@ -281,7 +295,7 @@ func (p *reportBuilder) front() front.Front {
 		SeqLen: r.Prepared.SeqLen, Windows: front.TextSplit{Calibration: r.Prepared.Calibration, Search: r.Prepared.Search, HeldOut: r.Prepared.HeldOut},
 		Units: len(r.Space.Units), UnitWeights: r.Space.Params(), FixedBytes: r.Space.FixedBytes, DenseBytes: r.Prepared.DenseBytes,
 		Steps: p.steps, Candidates: p.archive.Len(), Failed: p.failed, Tokens: p.progress.Tokens, Ended: p.progress.Ended,
-		Points: p.points(), Baselines: p.baselines(), Partial: p.unfinished,
+		Points: p.points(), Baselines: p.baselines(), Partial: p.unfinished, Fitness: r.Job.Goal(), Failures: p.failures,
 	}
 	if d := p.final[search.LevelDense]; d != nil {
 		f.Dense = p.measuredHeldOut(d.score, d.answers)
@@ -305,6 +319,9 @@ func (p *reportBuilder) baselines() []front.Baseline {
 			continue
 		}
 		b := front.Baseline{Compressed: p.compressed(f.phenotype, f.candidate)}
+		if s, ok := p.last[f.phenotype]; ok && p.run.Job.Measures() {
+			b.Search = MeasuredOf(&s)
+		}
 		for _, r := range f.roles {
 			if r.Role != RolePoint && !slices.Contains(b.Kinds, r.Role) {
 				b.Kinds = append(b.Kinds, r.Role)
@@ -337,7 +354,7 @@ func MeasuredOf(s *rundir.Score) *front.Measured {
 	if s == nil {
 		return nil
 	}
-	return &front.Measured{Windows: len(s.Windows), Tokens: s.Total(), Scores: s.Means(), PerToken: s.Positions.Summary()}
+	return &front.Measured{Windows: len(s.Windows), Tokens: s.Total(), Scores: s.Means(), PerToken: s.Positions.Summary(), Numbers: s.Numbers}
 }
 
 // onWindows returns the part of a score for some of its windows.
@@ -376,6 +393,9 @@ func (p *reportBuilder) measuredHeldOut(s *rundir.Score, answers []int) *front.M
 	}
 	if dense := p.final[search.LevelDense]; m != nil && answers != nil && dense != nil && dense.answers != nil {
 		m.Task = score.Grade(p.task, answers, dense.answers)
+		if p.run.Job.Fitness == objective.Error.Name {
+			m.Numbers = objective.Numbers{objective.Error.Name: 1 - m.Task.Accuracy.Value}
+		}
 	}
 	return m
 }

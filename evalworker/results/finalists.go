@@ -38,6 +38,7 @@ const (
 	// The picks, at the size of a point, of estimates that others choose levels by.
 	RoleErrors   = "weight-error"   // weight errors times mean squares of inputs, as llama.cpp does
 	RoleGradient = "gradient-error" // (gradient · error)², as llamap does
+	RoleFirst    = "first-pick"     // what prices pick, from which a search by a task or a command begins
 	RoleOWL      = "owl"            // sparsities by the ratio of outliers in each block
 )
 
@@ -78,13 +79,15 @@ func Choose(ctx context.Context, h *host.Host, r *rundir.Run, step int, archive 
 			f.add(r.Space.Cheapest(c, owlErrors(r.Space, c, lower)), RoleOWL, front.PointID(r.Space.Phenotype(c)))
 		}
 	}
-	if err := f.baselines(); err != nil {
+	if r.Job.Measures() { // which may take minutes for each model
+		err = f.firstPick()
+	} else if err = f.baselines(); err == nil {
+		err = f.rivals(archive, part)
+	}
+	if err != nil {
 		return nil, nil, err
 	}
-	if err := f.rivals(archive, part); err != nil {
-		return nil, nil, err
-	}
-	if r.Job.Runtime().Presets { // last, since they can have levels that the space lacks
+	if r.Job.Runtime().Presets && (r.Job.Target != "" || !r.Job.Measures()) { // last, since they can have levels that the space lacks
 		if err := addPresets(ctx, h, f); err != nil {
 			return nil, nil, err
 		}
@@ -127,7 +130,9 @@ func (f *finalBuilder) add(c search.Candidate, as, of string) {
 func (f *finalBuilder) points(archive *search.Archive, incumbents []search.Candidate) {
 	n := FrontFinalists
 	if f.run.Job.Target != "" {
-		n = TargetFinalists
+		if n = TargetFinalists; f.run.Job.Measures() {
+			n = 0
+		}
 	}
 	f.finals = slices.Clone(incumbents)
 	for _, e := range archive.Finalists(n) {
@@ -141,10 +146,13 @@ func (f *finalBuilder) points(archive *search.Archive, incumbents []search.Candi
 	for _, c := range f.finals {
 		f.add(c, RolePoint, "")
 	}
+	if f.run.Job.Measures() && f.run.Job.Target == "" {
+		return
+	}
 	for _, c := range f.finals {
 		f.add(space.Uniform(c), RoleUniform, front.PointID(space.Phenotype(c)))
 	}
-	if f.run.Costs == nil || f.run.Job.Target == "" || space.SubBlocks() { // there the table has no other estimates
+	if f.run.Costs == nil || f.run.Job.Target == "" || f.run.Job.Measures() || space.SubBlocks() { // there the table has no other estimates
 		return
 	}
 	errors := weightErrors(f.run)
@@ -153,6 +161,18 @@ func (f *finalBuilder) points(archive *search.Archive, incumbents []search.Candi
 		f.add(space.Cheapest(c, errors), RoleErrors, id)
 		f.add(space.Cheapest(c, f.run.Costs.Squares), RoleGradient, id)
 	}
+}
+
+// firstPick adds the candidate that the search had to beat, if it has a target and prices.
+func (f *finalBuilder) firstPick() error {
+	if f.run.Costs == nil || f.run.Job.Target == "" {
+		return nil
+	}
+	c, err := f.run.SearchJob().FirstPick()
+	if err == nil {
+		f.add(c, RoleFirst, "")
+	}
+	return err
 }
 
 // rivals adds the candidates that are most nearly as good as a point: no larger, and worse by no

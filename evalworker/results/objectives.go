@@ -14,11 +14,10 @@ type frontObjective struct {
 
 // objectivesOf returns the objectives of the job's front.
 func objectivesOf(r *rundir.Run) (list []frontObjective) {
-	names := r.Job.Objectives
-	if len(names) == 0 {
-		names = []string{objective.Bytes.Name, objective.KL.Name}
-	}
-	for _, name := range names {
+	for _, name := range r.Job.FrontObjectives() {
+		if objective.Fitness(name).Own() {
+			list = append(list, frontObjective{objective.Objective{Name: name}, false})
+		}
 		for _, o := range objective.Sizes() {
 			if o.Name == name {
 				list = append(list, frontObjective{o, true})
@@ -33,8 +32,8 @@ func objectivesOf(r *rundir.Run) (list []frontObjective) {
 	return list
 }
 
-// NewArchive returns an archive whose front trades off the job's objectives. Only the final
-// candidates answer the task; until then KL stands for their error.
+// NewArchive returns an archive whose front trades off the job's objectives. Unless the search
+// goes by the task, only the final candidates answer it; until then KL stands for their error.
 func NewArchive(r *rundir.Run) *search.Archive {
 	var list []search.Objective
 	for _, o := range objectivesOf(r) {
@@ -42,10 +41,10 @@ func NewArchive(r *rundir.Run) *search.Archive {
 			if o.Additive {
 				return float64(r.Size(e.Candidate).Of(o.Objective))
 			}
-			if o.Objective == objective.Error {
-				return e.KL
+			if loss, ok := objective.Fitness(o.Name).Loss(e.Scores, e.Numbers); ok {
+				return loss
 			}
-			return *e.Of(o.Objective)
+			return e.KL
 		})
 	}
 	return search.NewArchive(list...)

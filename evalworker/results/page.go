@@ -101,8 +101,8 @@ func frontPage(r *rundir.Run, front front.Front, all bool) (report.Run, error) {
 	if plan := PlanOf(r); plan != nil {
 		out.Variant = !plan.Published
 	}
-	if front.Dense != nil {
-		out.Original = &front.Dense.Scores
+	if out.Fitness = front.Fitness; front.Dense != nil {
+		out.Original, out.OriginalNumbers = &front.Dense.Scores, front.Dense.Numbers
 	}
 	id, err := jobs.ReadID(r.Folder)
 	if out.ID = id; errors.Is(err, fs.ErrNotExist) { // the folder names the run as well
@@ -205,7 +205,7 @@ func resultModels(r *rundir.Run, result front.Front, all bool) ([]report.Model, 
 		}
 		var err error
 		m.ID, m.Bytes, m.Bits, m.Scores, m.PerToken = c.ID, c.Bytes, c.Bits, scores.Scores, scores.PerToken
-		if c.Decode > 0 {
+		if m.Numbers = scores.Numbers; c.Decode > 0 {
 			m.Speed = 1e9 / float64(c.Decode)
 		}
 		m.Answer, m.Closeness = m.Kinds == nil && result.Chosen(c.ID), objective.Closeness(scores.KL.Value)
@@ -291,7 +291,7 @@ func trials(r *rundir.Run) ([]report.Trial, error) {
 			return nil, fmt.Errorf("evalworker: %s: %w", f.Name(), err)
 		}
 		spent += int64(len(e.Windows) * r.Prepared.SeqLen)
-		list = append(list, report.Trial{Step: e.Step, ID: front.PointID(e.Levels), Bytes: e.Bytes, Bits: e.Bits, Spent: spent, Scores: e.Scores})
+		list = append(list, report.Trial{Step: e.Step, ID: front.PointID(e.Levels), Bytes: e.Bytes, Bits: e.Bits, Spent: spent, Scores: e.Scores, Numbers: e.Numbers})
 	}
 	return list, nil
 }

@@ -46,7 +46,7 @@ func (p *reportBuilder) points() []front.Point {
 		}
 	}
 	answers := p.markAnswers(points)
-	if p.run.Job.Target == "" && slices.Contains(p.run.Job.Objectives, objective.Error.Name) {
+	if p.run.Job.Target == "" && p.run.Job.Fitness == "" && slices.Contains(p.run.Job.Objectives, objective.Error.Name) {
 		answers = 0 // those for sizes that the search chose are its answers by KL
 	}
 	slices.SortFunc(points[answers:], func(a, b front.Point) int { // of two that nothing tells apart, the first stays
@@ -94,6 +94,9 @@ func (p *reportBuilder) markAnswers(points []front.Point) (answers int) {
 // beats reports whether a is the better answer in the place of b, on the text that both were
 // measured on. Scores of the search, which has compared them already, do not count for a target.
 func (p *reportBuilder) beats(a, b front.Point) bool {
+	if p.run.Job.Measures() { // few held-out questions would choose by luck, and flatter their choice
+		return false
+	}
 	s, t, heldOut := p.common(a, b)
 	target := p.run.SearchJob().Target
 	sized := target.Kind == ""
@@ -169,34 +172,43 @@ func (p *reportBuilder) covers(a, b front.Point) bool {
 // difference returns by how much a is worse than b in an objective. scores has the differences of
 // their scores on text. KL stands for the error of models that have not answered the task.
 func (p *reportBuilder) difference(o objective.Objective, a, b front.Point, scores objective.Scores[objective.Mean]) objective.Mean {
-	if o != objective.Error {
+	f := objective.Fitness(o.Name)
+	if f.OnText() {
 		return *scores.Of(o)
 	}
-	if x, y := p.final[a.Levels], p.final[b.Levels]; x != nil && y != nil && x.answers != nil && y.answers != nil {
+	if x, y := p.final[a.Levels], p.final[b.Levels]; o == objective.Error && x != nil && y != nil && x.answers != nil && y.answers != nil {
 		return score.MoreErrors(p.task, x.answers, y.answers)
+	}
+	s, t, _ := p.common(a, b)
+	if v, ok := s.Numbers[f.Name()]; ok { // of which no error is known
+		return objective.Mean{Value: f.Signed(v - t.Numbers[f.Name()])}
 	}
 	return scores.KL
 }
 
-// better returns the baseline for a point that has the lowest KL divergence on held-out text, and
+// better returns the baseline for a point that has the lowest fitness on held-out text, and
 // its role, if that is lower than the point's. The mean decides, not the standard error: a point
 // is never worse than what the report compares it with, and of two candidates of one size that
 // noise does not tell apart, the better one on average is the better guess.
 // See [reportBuilder.markAnswers] for candidates of the search.
 func (p *reportBuilder) better(id string, of *finalScore) (best *finalScore, as string) {
-	if of == nil || of.score == nil {
+	if of == nil || of.score == nil || p.run.Job.Measures() { // see [reportBuilder.beats]
 		return nil, ""
 	}
-	lowest := of.score.Means().KL.Value
+	loss := func(f *finalScore) float64 {
+		v, _ := p.run.Job.Goal().Loss(objective.Values(f.score.Means()), nil)
+		return v
+	}
+	lowest := loss(of)
 	for _, f := range p.finals {
-		if f.score == nil || f.score.Means().KL.Value >= lowest {
+		if f.score == nil || loss(f) >= lowest {
 			continue
 		}
 		if p.run.Job.OnDevice() && p.run.Size(f.candidate).Decode > p.run.Size(of.candidate).Decode {
 			continue // the point has given up quality for its speed
 		}
 		if at := slices.IndexFunc(f.roles, func(r Role) bool { return r.Of == id && r.Role != RolePoint }); at >= 0 {
-			best, as, lowest = f, f.roles[at].Role, f.score.Means().KL.Value
+			best, as, lowest = f, f.roles[at].Role, loss(f)
 		}
 	}
 	return best, as

@@ -46,7 +46,7 @@ func (r *Run) ReadScoredStep(n int, part corpus.Windows) (st ScoredStep, err err
 		}
 		e := search.Evaluation{Candidate: t.Candidate, Digest: phenotype, Bytes: r.Space.Bytes(t.Candidate), Failed: s.Failed != ""}
 		if !e.Failed {
-			e.Scores, e.Tokens = objective.Values(s.Means()), s.Total()
+			e.Scores, e.Numbers, e.Tokens = objective.Values(s.Means()), s.Numbers, s.Total()
 		}
 		st.Scored, st.Evaluations = append(st.Scored, ScoredTrial{t, phenotype, s}), append(st.Evaluations, e)
 	}
@@ -54,12 +54,15 @@ func (r *Run) ReadScoredStep(n int, part corpus.Windows) (st ScoredStep, err err
 }
 
 // results returns the scores of a step in the form that the optimiser takes.
-func (st ScoredStep) results() []search.Result {
+func (st ScoredStep) results(f objective.Fitness) []search.Result {
 	list := make([]search.Result, len(st.Scored))
 	for i, t := range st.Scored {
 		list[i] = search.Result{ID: t.ID, Failed: t.Score.Failed != ""}
 		if !list[i].Failed {
 			list[i].Scores, list[i].Slope = objective.Values(t.Score.Means()), t.Score.Slope
+		}
+		if loss, ok := f.Loss(list[i].Scores, t.Score.Numbers); ok && f != "" && !list[i].Failed {
+			list[i].Fitness = &loss
 		}
 	}
 	return list

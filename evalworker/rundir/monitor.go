@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/corpus"
+	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
 )
 
@@ -18,7 +19,7 @@ type Monitor struct {
 	Tokens  int64 `json:"tokens"`  // spent on these scores, with this step's
 	// Candidate is scored with this step; empty: none is.
 	Candidate search.Candidate `json:"candidate,omitempty"`
-	// Best is the lowest KL divergence before this step, in nats per token, 0 if there is none yet.
+	// Best is the lowest KL, or NLL, before this step, in nats per token, 0 if there is none yet.
 	// BestBytes is the size of its candidate.
 	Best      float64 `json:"best,omitempty"`
 	BestBytes int64   `json:"best_bytes,omitempty"`
@@ -51,8 +52,8 @@ func (r *Run) Observe(m Monitor, part corpus.Windows) Monitor {
 		if !ok || s.Failed != "" {
 			continue
 		}
-		if kl := s.Means().KL.Value; m.BestBytes == 0 || kl < m.Best {
-			m.Best, m.BestBytes = max(0, kl), r.Space.Bytes(t.Candidate)
+		if loss, _ := r.Job.Goal().Loss(objective.Values(s.Means()), nil); m.BestBytes == 0 || loss < m.Best {
+			m.Best, m.BestBytes = max(0, loss), r.Space.Bytes(t.Candidate)
 		}
 	}
 	m.Candidate = nil
@@ -64,7 +65,7 @@ func (r *Run) Observe(m Monitor, part corpus.Windows) Monitor {
 // fixes the windows and the size: that of the job's last file, or of the incumbent in the middle.
 func (r *Run) Watch(m Monitor, incumbents []search.Candidate, spent, budget int64) Monitor {
 	seqLen := int64(r.Prepared.SeqLen)
-	if len(incumbents) == 0 || budget < monitorAll*seqLen {
+	if len(incumbents) == 0 || r.Job.Measures() || budget < monitorAll*seqLen {
 		return m
 	}
 	if m.Windows == nil {

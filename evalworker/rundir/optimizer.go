@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"math"
 	"path/filepath"
+	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/internal/durable"
@@ -25,7 +26,7 @@ func (r *Run) SearchJob() search.Job {
 	}
 	job := search.Job{
 		Space: r.Space, Table: r.Costs, Target: target, Sizes: r.Sizes(), Seed: r.Job.Seed, Budget: r.Job.Budget,
-		SeqLen: r.Prepared.SeqLen, Windows: len(r.Prepared.Search), Settings: r.Job.Evolution(),
+		SeqLen: r.Prepared.SeqLen, Windows: len(r.Prepared.Search), Settings: r.Job.Evolution(), Fixed: r.Job.Measures(),
 	}
 	if r.Clock != nil {
 		job.Pace = r.pace(target)
@@ -63,7 +64,7 @@ func (r *Run) CheckSearch() error {
 			return err
 		}
 	}
-	if r.Job.Method == jobs.MethodGuided {
+	if r.Job.Method == jobs.MethodGuided || slices.Contains(search.Registered(), r.Job.Method) { // which expect a table
 		return nil
 	}
 	_, err := search.New(r.Job.Method, r.SearchJob())
@@ -96,7 +97,7 @@ func (r *Run) OptimizerAfter(n int, part corpus.Windows) (o search.Optimizer, la
 	if o, err = r.Restore(last.LogEntry); err != nil {
 		return nil, last, err
 	}
-	if err := o.Tell(last.results()); err != nil {
+	if err := o.Tell(last.results(r.Job.Goal())); err != nil {
 		return nil, last, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s: %w", StepFile(n), err))
 	}
 	return o, last, nil

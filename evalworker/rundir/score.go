@@ -22,6 +22,10 @@ type Score struct {
 	// Positions is set for scores on held-out text.
 	Positions *objective.Positions `json:"positions,omitempty"`
 
+	// Numbers is set if the job's fitness is a task's or a command's. A command may print others
+	// when it is run again.
+	Numbers objective.Numbers `json:"numbers,omitempty"`
+
 	Slope [][]float32 `json:"slope,omitempty"` // see [search.Result], if it was asked for
 
 	Failed string `json:"failed,omitempty"` // why the candidate has no scores

@@ -41,8 +41,18 @@ func (r *Run) scoreDigest(phenotype string, w corpus.Windows) string {
 		Bank      string `json:"bank"`
 		Phenotype string `json:"phenotype"`
 		SeqLen    int    `json:"seq_len"`
-	}{NumericsVersion, r.Prepared.ComputedBy(), r.Prepared.Model, r.Prepared.Teacher, bank, phenotype, r.Prepared.SeqLen})
+		Fitness   string `json:"fitness,omitempty"`
+	}{NumericsVersion, r.Prepared.ComputedBy(), r.Prepared.Model, r.Prepared.Teacher, bank, phenotype, r.Prepared.SeqLen, r.measuredBy()})
 	return durable.Digest(about, w.Encode())
+}
+
+// measuredBy returns what the [Score.Numbers] of the run depend on; empty if it has none. Nobody
+// knows what a command reads, so a run with another name or seed measures again.
+func (r *Run) measuredBy() string {
+	if j := r.Job; j.Measures() {
+		return fmt.Sprintf("%q %q %q %q %d", j.OwnNumbers(), j.FitnessCommand, r.Prepared.Task, j.Name, j.Seed)
+	}
+	return ""
 }
 
 // Phenotype returns the digest of a candidate's levels, or "dense" for an empty candidate, which

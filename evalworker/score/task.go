@@ -2,6 +2,7 @@ package score
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 	"slices"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/task"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/objective"
@@ -83,7 +85,7 @@ func AnswerTask(ctx context.Context, r *rundir.Run, s *evaluator.Slot, score str
 	if r.Prepared.Task == "" || r.ReadAnswers(score) != nil {
 		return nil
 	}
-	questions, _, err := task.Read(filepath.Join(r.Folder, jobdir.Task))
+	questions, err := Questions(r, rundir.PartHeldOut)
 	if err != nil {
 		return err
 	}
@@ -92,4 +94,42 @@ func AnswerTask(ctx context.Context, r *rundir.Run, s *evaluator.Slot, score str
 		return err
 	}
 	return r.WriteAnswers(score, given[0])
+}
+
+// Questions returns the questions of a run's task for a part. A search that goes by the task has the
+// first, third and so on, and the others are held out. In other runs all are held out.
+func Questions(r *rundir.Run, part string) (task.Task, error) {
+	all, _, err := task.Read(filepath.Join(r.Folder, jobdir.Task))
+	if err != nil || r.Job.Fitness != objective.Error.Name {
+		return all, err
+	}
+	if len(all) < 2 {
+		return nil, fault.Job("--task: one question cannot be both searched on and held out")
+	}
+	var half task.Task
+	for i, q := range all {
+		if (i%2 == 0) == (part == rundir.PartSearch) {
+			half = append(half, q)
+		}
+	}
+	return half, nil
+}
+
+// ErrNotFinite is the error of a model that gives no answers.
+var ErrNotFinite = errors.New("its output on the questions is not finite")
+
+// SearchError returns the share of the search's questions that a model answers wrongly.
+func SearchError(ctx context.Context, r *rundir.Run, s *evaluator.Slot, c model.Variant, report payload.Reporter) (objective.Numbers, error) {
+	questions, err := Questions(r, rundir.PartSearch)
+	if err != nil {
+		return nil, err
+	}
+	given, err := answers(ctx, s, questions, r.Prepared.Reading, []model.Variant{c}, report)
+	if err != nil {
+		return nil, err
+	}
+	if given[0] == nil {
+		return nil, ErrNotFinite
+	}
+	return objective.Numbers{objective.Error.Name: 1 - meanOf(equal(given[0], questions.Key())).Value}, nil
 }

@@ -1,14 +1,13 @@
 package speed
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"github.com/paretopress/paretopress/export"
+	"github.com/paretopress/paretopress/internal/command"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/objective"
@@ -50,41 +50,23 @@ func (s Search) command(ctx context.Context, dir string) loadTimer {
 // runSpeedCommand runs a command on a GGUF file and returns the times that it prints: see
 // [parseTimes]. The command is split at spaces; the path of the file takes the place of {}, or
 // follows.
-func runSpeedCommand(ctx context.Context, command, path string, limit time.Duration) (objective.Times, error) {
-	if !strings.Contains(command, "{}") {
-		command += " {}"
+func runSpeedCommand(ctx context.Context, line, path string, limit time.Duration) (objective.Times, error) {
+	if !strings.Contains(line, "{}") {
+		line += " {}"
 	}
-	args := strings.Fields(command)
+	args := strings.Fields(line)
 	for i, a := range args {
 		args[i] = strings.ReplaceAll(a, "{}", path)
 	}
-	limited, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	cmd := exec.CommandContext(limited, args[0], args[1:]...)
-	cmd.WaitDelay = time.Second // for what it started and left behind
-	out, err := cmd.Output()
-	var exit *exec.ExitError
-	switch {
-	case ctx.Err() != nil:
-		return objective.Times{}, ctx.Err()
-	case limited.Err() != nil:
-		return objective.Times{}, fault.Job("speed: --speed-command: %s had no result after %v", args[0], limit)
-	case errors.As(err, &exit):
-		return objective.Times{}, fault.Job("speed: --speed-command: %s: %w, its last line was %q", args[0], err, lastLine(exit.Stderr))
-	case err != nil:
-		return objective.Times{}, fault.Job("speed: --speed-command: %w", err)
+	out, err := command.Output(ctx, args, limit)
+	if err != nil {
+		return objective.Times{}, cmp.Or(ctx.Err(), fault.Job("speed: --speed-command: %w", err))
 	}
 	t, ok := parseTimes(out)
 	if !ok {
-		return t, fault.Job("speed: --speed-command: %s printed %.80q last, want the tokens per second of a prompt and of generation, or llama-bench's JSON", args[0], lastLine(out))
+		return t, fault.Job("speed: --speed-command: %s printed %.80q last, want the tokens per second of a prompt and of generation, or llama-bench's JSON", args[0], command.LastLine(out))
 	}
 	return t, nil
-}
-
-// lastLine returns the last line of a command's output that is not blank.
-func lastLine(out []byte) string {
-	out = bytes.TrimSpace(out)
-	return string(out[bytes.LastIndexByte(out, '\n')+1:])
 }
 
 // parseTimes reads what a speed command printed: the JSON of llama-bench -o json, whose shortest
@@ -107,7 +89,7 @@ func parseTimes(out []byte) (t objective.Times, ok bool) {
 				token = slices.Min(test.Samples) / float64(test.Gen)
 			}
 		}
-	} else if fields := strings.Fields(lastLine(out)); len(fields) == 2 {
+	} else if fields := strings.Fields(command.LastLine(out)); len(fields) == 2 {
 		for i, ns := range []*float64{&prompt, &token} {
 			rate, err := strconv.ParseFloat(fields[i], 64)
 			if err != nil || !(rate > 0) {

@@ -222,6 +222,16 @@ func Write(ctx context.Context, x *Subject, in Input, report payload.Reporter) (
 	return out, in.install(path, x.card(in, made, check), made)
 }
 
+// Draft writes a candidate to in.Out for a measurement: the weights that [Write] would write, without
+// any check or card.
+func Draft(ctx context.Context, x *Subject, in Input) error {
+	_, candidate, err := x.candidate()
+	if err == nil {
+		_, err = write(ctx, in, in.Out, x, candidate, func(payload.Progress) {})
+	}
+	return err
+}
+
 // result describes an export that was written.
 func (in Input) result(made exported) Result {
 	out := Result{Path: in.Out, Bytes: made.bytes, AdapterBytes: made.adapterBytes, Format: in.Format, Card: in.card(), TensorTypes: in.TensorTypes, Rounded: made.rounded, Notes: made.notes, Trial: made.trial}

@@ -11,6 +11,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/score"
 	questions "github.com/paretopress/paretopress/evalworker/task"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/ui"
@@ -19,7 +20,7 @@ import (
 )
 
 func (s *session) evalCommand() *cobra.Command {
-	in := score.Input{}
+	in, stdin := score.Input{}, false
 	cmd := &cobra.Command{
 		Use:   "eval [MODEL | RUN [POINT]]",
 		Short: "Score a model, a configuration of it or a point of a run, on a text or a task",
@@ -38,6 +39,9 @@ WinoGrande or MMLU.`,
 			args, err := s.subject(cmd, args, &in.Model)
 			if err != nil {
 				return err
+			}
+			if stdin {
+				return s.evalStdin(cmd, args)
 			}
 			if len(args) == 0 {
 				return s.eval(cmd.Context(), in, !cmd.Flags().Changed("seq-len"))
@@ -72,9 +76,24 @@ WinoGrande or MMLU.`,
 	f.StringVar(&in.CacheValues, "cache-values", "", "the same of the values")
 	f.BoolVar(&in.ExactInputs, "exact-inputs", false, "judge the weights of a GGUF file alone, without llama.cpp's rounding of their inputs to 8 bits")
 	f.StringVar(&in.Evaluator, "evaluator", "", evaluatorUsage)
+	f.BoolVar(&stdin, "stdin", false, "with a run: score its candidates for an optimiser of your own, a line of JSON in and a line out, with the model loaded once")
 	s.llamaFlag(f)
 	memoryFlags(f, &s.resolver.Cache)
 	return cmd
+}
+
+// evalStdin scores the candidates of a run that standard input names.
+func (s *session) evalStdin(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return fault.BadSetting("stdin", "it needs a run, whose candidates it scores: paretopress eval RUN --stdin")
+	}
+	folder, err := s.pointOf(cmd, args, "teacher", "seq-len", "text", "task", "part", "max-seqs", "numerics")
+	if err != nil {
+		return err
+	}
+	w := s.launcher.Workbench()
+	defer func() { _ = w.Close() }() // all results are stored already
+	return w.Answer(cmd.Context(), folder, s.Stdin, s.Stdout)
 }
 
 // evalReport is the result of eval.

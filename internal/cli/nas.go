@@ -69,7 +69,7 @@ is the current step. Every flag can also be a key of a YAML file given with -f.`
 func subnetsFlags(f *pflag.FlagSet, j *jobs.Subnets) {
 	f.StringVar(&j.Model, "model", j.Model, modelUsage+" (default builtin)")
 	f.StringVar(&j.Text, "text", j.Text, "text to train, search and test on, as run --text (default: a text that the model writes itself; the builtin model has one)")
-	f.StringVar(&j.Task, "task", j.Task, "multiple-choice questions for the final models of each search; with --objectives bytes,error they choose the subnetwork")
+	f.StringVar(&j.Task, "task", j.Task, "multiple-choice questions for the final models of each search; with --objectives bytes,error the search over subnetworks goes by half of them, as run --fitness error")
 	f.IntSliceVar(&j.Widths, "widths", j.Widths, "as run --widths")
 	f.IntSliceVar(&j.Groups, "groups", j.Groups, "as run --groups")
 	f.StringSliceVar(&j.Objectives, "objectives", j.Objectives, "as run --objectives, for the search over the trained subnetworks; bytes are added where a later step needs the best of --size")

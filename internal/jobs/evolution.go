@@ -21,7 +21,6 @@ func (j Run) evoPressKeys() (keys []string, values [][]int) {
 			keys, values = append(keys, key), append(values, list)
 		}
 	}
-	add("generations", j.Generations)
 	add("offspring", j.Offspring)
 	add("survivors", j.Survivors...)
 	add("stage-tokens", j.StageTokens...)
@@ -42,6 +41,10 @@ func (j Run) validateEvolution() error {
 		}
 	}
 	switch n := len(j.Survivors); {
+	case j.Generations != 0 && (j.Method == MethodGuided || j.Method == MethodRandom):
+		return fault.Setting("generations", "it is for --method %s, %s and %s", MethodEvoPress, MethodNSGA2, MethodLINAS)
+	case j.Generations < 0:
+		return fault.Setting("generations", "%d, want at least 1", j.Generations)
 	case n > 0 && j.Survivors[n-1] != 1:
 		return fault.Setting("survivors", "the last stage keeps one candidate, the next parent, as in 8,2,1")
 	case j.Population != 0 && j.Method != MethodNSGA2 && j.Method != MethodLINAS:

@@ -134,6 +134,12 @@ type Run struct {
 	// Objectives are the names of the objectives whose Pareto front is reported, of package
 	// objective; by default bytes and kl.
 	Objectives []string `json:"objectives,omitempty,flow" yaml:"objectives,omitempty,flow"`
+	// Fitness is what the search goes by, see [objective.Fitness]. FitnessCommand prints it, within
+	// FitnessLimit, if it is not this program's: a command line, or the name under which workers
+	// allow one.
+	Fitness        string        `json:"fitness,omitempty" yaml:"fitness,omitempty"`
+	FitnessCommand string        `json:"fitness-command,omitempty" yaml:"fitness-command,omitempty"`
+	FitnessLimit   time.Duration `json:"fitness-limit,omitempty" yaml:"fitness-limit,omitempty"`
 	// SpeedCommand is the command that measures the objectives prefill and decode on a GGUF file. If
 	// it is empty, the evaluator's own speed is measured.
 	SpeedCommand string `json:"speed-command,omitempty" yaml:"speed-command,omitempty"`
@@ -245,7 +251,8 @@ func (j *Run) SetDefaults() {
 	set(&j.Model, Builtin)
 	set(&j.SeqLen, 512)
 	set(&j.Space, SpaceQuant)
-	if keys, _ := j.evoPressKeys(); j.Schedule == SchedulePublished || keys != nil { // of one method only
+	j.setFitness()
+	if keys, _ := j.evoPressKeys(); j.Schedule == SchedulePublished || keys != nil || j.Generations != 0 { // of one method only
 		set(&j.Method, MethodEvoPress)
 	}
 	set(&j.Method, MethodGuided)
@@ -404,10 +411,10 @@ func (j Run) Validate() error {
 	case j.Workers < 1:
 		return fault.Setting("workers", "%d, want at least 1", j.Workers)
 	}
-	if err := oneOf("method", j.Method, MethodGuided, MethodEvoPress, MethodNSGA2, MethodLINAS, MethodRandom); err != nil {
+	if err := oneOf("method", j.Method, MethodGuided, MethodEvoPress, MethodNSGA2, MethodLINAS, MethodRandom); err != nil && !search.IsOwn(j.Method) {
 		return err
 	}
-	if err := j.validateObjectives(); err != nil {
+	if err := cmp.Or(j.validateFitness(), j.validateObjectives()); err != nil {
 		return err
 	}
 	if err := oneOf("schedule", j.Schedule, ScheduleScaled, SchedulePublished); err != nil {
@@ -539,7 +546,8 @@ func (j Run) Quantizes() bool { return j.Space == SpaceQuant || j.Space == Space
 
 // NeedsCosts reports whether the search begins with the costs of levels, which gradients give.
 func (j Run) NeedsCosts() bool {
-	return j.Method == MethodGuided || j.Method == MethodNSGA2 || j.Method == MethodLINAS
+	return j.Method == MethodGuided || j.Method == MethodNSGA2 || j.Method == MethodLINAS || search.IsOwn(j.Method) ||
+		j.Method == MethodEvoPress && j.Measures()
 }
 
 // validateObjectives checks that there are at least two known objectives, or none for the default.
@@ -550,11 +558,14 @@ func (j Run) validateObjectives() error {
 	}
 	known = append(known, objective.Error.Name)
 	for i, name := range j.Objectives {
-		if err := oneOf("objectives", name, known...); err != nil {
+		if err := oneOf("objectives", name, known...); err != nil && (j.FitnessCommand == "" || !objective.Fitness(name).Own()) {
 			return err
 		}
 		if name == objective.Error.Name && j.Task == "" {
 			return fault.Setting("objectives", "%s needs --task", name)
+		}
+		if objective.Fitness(name).Name() == j.Goal().Name() && name != j.Fitness {
+			return fault.Setting("objectives", "%s and --fitness %s disagree on whether higher is better", name, j.Fitness)
 		}
 		if slices.Contains(j.Objectives[:i], name) {
 			return fault.Setting("objectives", "%s is given twice", name)

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -101,6 +102,9 @@ func (j Subnets) Plan(folder string) []SubnetsStep {
 	}
 	found.Teacher, found.Objectives, found.SpeedCommand = in(jobdir.StepSorted), j.Objectives, j.SpeedCommand
 	found.Method, found.Population = j.Search, j.Population
+	if slices.Contains(j.Objectives, objective.Error.Name) { // LLaMA-NAS's search by accuracy
+		found.Fitness, found.Method = objective.Error.Name, cmp.Or(j.Search, MethodLINAS)
+	}
 	// The steps that follow take the best point of a size. Without bytes among the objectives the
 	// front may have none, since noise can make a small subnetwork seem no faster than a large one.
 	if len(j.Objectives) > 1 && !slices.Contains(j.Objectives, objective.Bytes.Name) && (!j.NoHeal || !j.NoQuantize) {

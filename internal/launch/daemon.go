@@ -9,13 +9,16 @@ import (
 	"math"
 	"runtime"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/internal/devserver"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/machine"
+	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/internal/store"
 	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/workflows"
@@ -33,6 +36,7 @@ type Daemon struct {
 	Format, Level string // of the log
 	ComputeOnly   bool
 	TakeOver      time.Duration
+	Commands      []string // NAME=COMMAND, which jobs may ask for by the name
 
 	workers atomic.Pointer[evalworker.Worker]
 	answers atomic.Bool // the server did at the last look
@@ -49,6 +53,9 @@ func (ln *Launcher) Stay(ctx context.Context, d *Daemon, run func() error) error
 	var level slog.Level
 	if level.UnmarshalText([]byte(d.Level)) != nil {
 		return fault.BadSetting("log-level", "%q is not debug, info, warn or error", d.Level)
+	}
+	if err := ln.allow(d.Commands); err != nil {
+		return fault.BadSetting("allow-command", "%w", err)
 	}
 	o := &slog.HandlerOptions{Level: level}
 	handler, ok := map[string]slog.Handler{"text": slog.NewTextHandler(ln.Stderr, o), "json": slog.NewJSONHandler(ln.Stderr, o)}[d.Format]
@@ -69,6 +76,25 @@ func (ln *Launcher) Stay(ctx context.Context, d *Daemon, run func() error) error
 		return nil
 	}
 	return err
+}
+
+// allow lets the workers of this process run commands for the jobs that name them.
+func (ln *Launcher) allow(commands []string) (err error) {
+	allowed := map[string]string{}
+	for _, text := range commands {
+		name, line, ok := strings.Cut(text, "=")
+		if !ok || !jobs.CommandName.MatchString(name) || allowed[name] != "" {
+			return fmt.Errorf("%q, want NAME=COMMAND with a new name of letters, digits, - and _", text)
+		}
+		if err := jobs.CheckCommand(line); err != nil {
+			return err
+		}
+		if allowed[name], err = resolve.AbsoluteCommand(line); err != nil {
+			return err
+		}
+	}
+	ln.Resolver.Commands = allowed
+	return nil
 }
 
 // service returns what the workers of b do for others.

@@ -109,8 +109,8 @@ func (ln *Launcher) jobForWorkers(ctx context.Context, r resolve.RunRequest) (jo
 	if err != nil {
 		return job, r.AsTyped(err)
 	}
-	if job.SpeedCommand != "" {
-		return job, errNoCommands
+	if err := noCommands(job); err != nil {
+		return job, err
 	}
 	if _, err = ln.Resolver.SpaceOf(ctx, job); errors.As(err, new(*resolve.Undownloaded)) {
 		return job, nil
@@ -118,13 +118,22 @@ func (ln *Launcher) jobForWorkers(ctx context.Context, r resolve.RunRequest) (jo
 	return job, r.AsTyped(err)
 }
 
-// errNoCommands keeps whoever can start a workflow from running programs on the workers.
-var errNoCommands = fault.BadSetting("speed-command", "a job that is handed over runs no commands on the workers")
+// noCommands keeps whoever can start a workflow from running programs on the workers.
+func noCommands(job jobs.Run) error {
+	const why = "a job that is handed over runs no commands on the workers"
+	switch {
+	case job.SpeedCommand != "":
+		return fault.BadSetting("speed-command", why)
+	case job.BringsCommand():
+		return fault.BadSetting("fitness-command", why+", except by a name that they allow: worker --allow-command 'NAME=COMMAND', then --fitness-command NAME")
+	}
+	return nil
+}
 
 // detachFolder hands over a run that has a folder here.
 func (ln *Launcher) detachFolder(ctx context.Context, p resolve.RunPlan) error {
-	if p.Job.SpeedCommand != "" {
-		return errNoCommands
+	if err := noCommands(p.Job); err != nil {
+		return err
 	}
 	if err := ln.UseJobServer(p.Folder); err != nil {
 		return err
@@ -210,8 +219,8 @@ func (ln *Launcher) takeOver(ctx context.Context, b *Backend, j workflows.Job) (
 	if err != nil {
 		return in, err
 	}
-	if job.SpeedCommand != "" {
-		return in, errNoCommands
+	if err := noCommands(job); err != nil {
+		return in, err
 	}
 	quick := j.Run.Quick && j.Status != enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED
 	in = ln.hostedInput(ctx, b, journal, resolve.RunRequest{Quick: &quick}.PlanOf(j.ID, job))

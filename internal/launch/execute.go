@@ -224,6 +224,12 @@ func (ln *Launcher) reach(ctx context.Context, o devserver.Options, workers int,
 	o.Embedded = true
 	for began := time.Now(); ; time.Sleep(pollInterval) {
 		b, err := ln.Connect(ctx)
+		if err == nil && ln.daemon == nil && len(ln.Resolver.Commands) > 0 { // which no other process may run
+			if err := ln.startWorkers(b, workers, runtime.GOMAXPROCS(0)); err != nil {
+				b.Close()
+				return nil, err
+			}
+		}
 		if !errors.Is(err, ErrNoServer) {
 			return b, err
 		}

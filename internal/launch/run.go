@@ -49,6 +49,10 @@ func (ln *Launcher) CarryOut(ctx context.Context, p resolve.RunPlan, o Order, en
 	} else if done {
 		return end(p, nil, 0)
 	}
+	if o.Detach && p.Job.BringsCommand() {
+		return noCommands(p.Job)
+	}
+	ln.Resolver.Commands = p.Job.OwnCommand()
 	if !o.KeepModels {
 		ln.Resolver.CloseModels() // the workers load their own
 	}

@@ -2,12 +2,14 @@ package resolve
 
 import (
 	"context"
+	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/objective"
 )
 
 // announce says what is to be known of a job on its model before any work, and what a run of a
@@ -27,6 +29,7 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	if p.Searched.Plan != nil {
 		rs.Say("method  %v", p.Searched.Plan)
 	}
+	rs.sayFitness(p.Job)
 	on := CheckSizes(p.Job, ck, p.Searched.Space)
 	for _, remark := range on.Remarks {
 		rs.Say("%s", remark)
@@ -70,6 +73,21 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 		rs.Say("note    %s", note)
 	}
 	return nil
+}
+
+// sayFitness says what the search goes by, where forecasts or the objectives suggest otherwise.
+func (rs *Resolver) sayFitness(j jobs.Run) {
+	if j.Measures() && j.Budget < jobs.NoBudget {
+		rs.Say("fitness %s, measured on up to %d candidates; no forecast includes the time for that", j.Fitness, j.Budget/int64(j.SeqLen))
+	}
+	if j.FitnessCommand != "" && !j.BringsCommand() {
+		rs.Say("note    candidates wait for a worker that was started with --allow-command '%s=COMMAND'", j.FitnessCommand)
+	}
+	for _, name := range []string{objective.NLL.Name, objective.Error.Name} {
+		if j.Fitness == "" && slices.Contains(j.Objectives, name) {
+			rs.Say("note    the search goes by KL, and %s only picks among its results; --fitness %[1]s searches by it", name)
+		}
+	}
 }
 
 // SayTemplate warns of a chat template that fails, or that a download may have missed.

@@ -11,6 +11,7 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/search"
 )
 
 // BuildJob completes a request into the job of a run. It makes paths absolute, downloads a model of
@@ -24,8 +25,10 @@ func (rs *Resolver) BuildJob(ctx context.Context, r RunRequest) (jobs.Run, error
 	if err := job.Validate(); err != nil {
 		return job, fault.AsUsage(err)
 	}
-	err = AbsoluteJob(&job, !r.Resume)
-	if err != nil {
+	if search.IsOwn(job.Method) && !slices.Contains(search.Registered(), job.Method) {
+		return job, fault.BadSetting("method", "this program has no %s: a Go program adds it with search.Register", job.Method)
+	}
+	if err = AbsoluteJob(&job, !r.Resume); err != nil {
 		return job, err
 	}
 	if err := pinImports(&job); err != nil {

@@ -20,7 +20,7 @@ import (
 
 // Options returns the options of a workbench.
 func (rs *Resolver) Options() evalworker.Options {
-	return evalworker.Options{Cache: rs.Cache.Size(), Hub: rs.Hub(), Evaluators: rs.evaluators(), Try: llama.Trier(rs.LlamaOptions()), Check: rs.Quiet().checkRun}
+	return evalworker.Options{Cache: rs.Cache.Size(), Hub: rs.Hub(), Evaluators: rs.evaluators(), Commands: rs.Commands, Try: llama.Trier(rs.LlamaOptions()), Check: rs.Quiet().checkRun}
 }
 
 // evaluators lists what can score models beside the engine.

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	questions "github.com/paretopress/paretopress/evalworker/task"
+	"github.com/paretopress/paretopress/internal/command"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -24,11 +26,39 @@ type pathSetting struct {
 // AbsoluteJob makes the paths of a run absolute. read says that its texts and its questions are yet
 // to be read, and so must exist.
 func AbsoluteJob(job *jobs.Run, read bool) error {
+	if job.BringsCommand() {
+		line, err := AbsoluteCommand(job.FitnessCommand)
+		if err != nil {
+			return fault.BadSetting("fitness-command", "%w", err)
+		}
+		job.FitnessCommand = line
+	}
 	var paths []pathSetting
 	for _, in := range job.Inputs() {
 		paths = append(paths, pathSetting{in.Key, in.Path, read || in.Kind == jobs.ModelInput})
 	}
 	return absolutePaths(append(paths, pathSetting{"bank", &job.Bank, false})...)
+}
+
+// AbsoluteCommand returns a command line whose words that name files are absolute, so that it means
+// the same in any folder. It fails if the program cannot be found.
+func AbsoluteCommand(line string) (string, error) {
+	words, err := command.Split(line)
+	if err != nil {
+		return "", err
+	}
+	if _, err := exec.LookPath(words[0]); err != nil {
+		return "", err
+	}
+	for i, word := range words {
+		if info, err := os.Stat(word); err != nil || info.IsDir() || i == 0 && filepath.Base(word) == word {
+			continue
+		}
+		if words[i], err = filepath.Abs(word); err != nil {
+			return "", err
+		}
+	}
+	return command.Join(words), nil
 }
 
 // absolutePaths makes paths absolute, except references to models that are no paths, which are for

@@ -119,9 +119,9 @@ func ParseSubmission(text string) (sub submission, r RunRequest, err error) {
 	}
 	file.Settings = slices.DeleteFunc(file.Settings, func(s Setting) bool { return s.Key == "bank" || s.Key == "workers" })
 	for i, s := range file.Settings {
-		if ns, err := strconv.ParseInt(s.Value, 10, 64); s.Key == "time" && err == nil { // as --dry-run --json has it
+		if ns, err := strconv.ParseInt(s.Value, 10, 64); (s.Key == "time" || s.Key == "fitness-limit") && err == nil { // as --dry-run --json has it
 			if ns > 0 && ns < int64(time.Millisecond) {
-				return sub, r, fault.Usage("the job: time: %s has no unit; want one like 2h", s.Value)
+				return sub, r, fault.Usage("the job: %s: %s has no unit; want one like 2h", s.Key, s.Value)
 			}
 			file.Settings[i].Value = time.Duration(ns).String()
 		}

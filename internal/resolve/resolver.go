@@ -22,6 +22,8 @@ type Resolver struct {
 	Site    Site
 	Cache   CacheMemory
 	Llama   string // folder of llama.cpp's libraries; empty: to be found
+	// Commands are those that this process may run: see [evalworker.Options].
+	Commands map[string]string
 	// Card finds the graphics card that llama.cpp would use, if there is one.
 	Card func(context.Context) (library.Device, bool)
 	// Ahead is the model of which a run was told before its weights were here; nil: none.

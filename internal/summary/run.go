@@ -65,6 +65,7 @@ func (pr *Printer) PrintResult(p resolve.RunPlan, b *launch.Backend, took time.D
 		return pr.PrintJSON(r)
 	}
 	if len(front.Files) > 0 && !pr.Verbose {
+		pr.PrintNumbers(front)
 		pr.printEnd(p, front)
 		pr.Printf("report  %s  # or here: paretopress front %s%s\n", results.ReportPath(p.Folder), p.ID, pr.Catalog.DataFlag())
 		return nil

@@ -189,6 +189,7 @@ func (con *Console) PrintFront(f front.Front) {
 		}
 	}
 	con.printDomains(f)
+	con.PrintNumbers(f)
 	con.printExample(f)
 	con.PrintShares(f)
 }
@@ -204,8 +205,12 @@ func (con *Console) printLegend(f front.Front, searched, compare bool) {
 	if len(f.Files) > 0 {
 		star = "written as a file"
 	}
-	con.Printf("KL: how far the predictions are from the original's. It decides; lower is better. NLL: the loss on the text.\n"+
-		"Both in nats per token, on %s. * %s\n", text, star)
+	decides := "It decides; lower is better."
+	if f.Fitness != "" {
+		decides = "Lower is better, but " + f.Fitness.Name() + " decides."
+	}
+	con.Printf("KL: how far the predictions are from the original's. %s NLL: the loss on the text.\n"+
+		"Both in nats per token, on %s. * %s\n", decides, text, star)
 	if compare {
 		con.Printf("UNIFORM: the same level everywhere, in as many bytes. GAIN: how much lower the NLL is than that\n")
 	}

@@ -244,6 +244,8 @@ function verdict() {
   let text = `${files(chosen).length > 0 ? files(chosen).join(", ") + ": " : ""}${size(bytes)}, ${bits.toFixed(2)} bits per weight, ${Math.round(100 * bytes / chosen.run.dense_bytes)} % of the ${chosen.run.dense_name ?? "original"} in 16 bits: KL ${mean(kl)}`;
   if (chosen.name) text = `${chosen.name}: ${text}`;
   text += `${chosen.searched ? " on the text of the search" : ""}, which is ${chosen.closeness}.`;
+  const fitness = chosen.run.fitness?.replace(/^max:/, "");
+  if (chosen.numbers?.[fitness] !== undefined) text += ` Its ${fitness}, which the search went by, is ${+chosen.numbers[fitness].toPrecision(5)}.`;
   if (!chosen.searched) text += ` Its perplexity is ${Math.exp(chosen.nll.value).toFixed(3)}${chosen.run.original ? `, the ${chosen.run.dense_name ?? "original"}'s ${Math.exp(chosen.run.original.nll.value).toFixed(3)}` : ""}.`;
   if (chosen.speed) text += ` It generates about ${rate(chosen.speed)} on ${chosen.run.device ?? "the run's device"}${chosen.run.dense_speed ? `, the ${chosen.run.dense_name ?? "original"} ${rate(chosen.run.dense_speed)}` : ""}.`;
   const timing = chosen.run.files?.find(f => f.id === chosen.id)?.timing;
@@ -257,18 +259,20 @@ function verdict() {
 // drawTable lists all models.
 function drawTable() {
   const several = runs.length > 1;
-  const head = ["model", "size", "KL", "NLL", "perplexity", "same token", "bits per weight", ...timed ? ["speed"] : [], "which is", "kind", ...several ? ["run"] : []];
+  const own = [...new Set(models.flatMap(m => Object.keys(m.numbers ?? {})))];
+  const numbers = of => own.map(name => of?.[name] === undefined ? "" : String(+of[name].toPrecision(5)));
+  const head = ["model", "size", ...own, "KL", "NLL", "perplexity", "same token", "bits per weight", ...timed ? ["speed"] : [], "which is", "kind", ...several ? ["run"] : []];
   const alignment = i => i === 0 ? "id" : i >= head.indexOf("which is") ? "text" : "";
   const rows = models.map(m => {
     const button = element("button", {type: "button", onclick: () => choose(m)}, m.id);
-    const cells = [button, size(m.bytes), mean(m.kl), mean(m.nll), perplexity(m.nll), m.same_top === undefined ? "" : (100 * m.same_top).toFixed(1) + " %", m.bits.toFixed(3), ...timed ? [m.speed ? rate(m.speed) : ""] : [], m.closeness.replace(/ (to|from) the original$/, ""), described(m), ...several ? [nameOf(m.run)] : []];
+    const cells = [button, size(m.bytes), ...numbers(m.numbers), mean(m.kl), mean(m.nll), perplexity(m.nll), m.same_top === undefined ? "" : (100 * m.same_top).toFixed(1) + " %", m.bits.toFixed(3), ...timed ? [m.speed ? rate(m.speed) : ""] : [], m.closeness.replace(/ (to|from) the original$/, ""), described(m), ...several ? [nameOf(m.run)] : []];
     const row = element("tr", {className: m.kinds && !m.name ? "baseline" : ""}, ...cells.map((c, i) => element("td", {className: alignment(i)}, c)));
     m.row = row;
     return row;
   });
   const originals = d3.rollup(runs.filter(run => run.original), same => same[0], run => `${run.model} ${mean(run.original.nll)}`);
-  for (const {original, dense_bytes, model} of originals.values()) {
-    const cells = ["original", size(dense_bytes), "0", mean(original.nll), perplexity(original.nll), "", "16.000"];
+  for (const {original, original_numbers, dense_bytes, dense_name, model} of originals.values()) {
+    const cells = [dense_name ?? "original", size(dense_bytes), ...numbers(original_numbers), "0", mean(original.nll), perplexity(original.nll), "", "16.000"];
     rows.push(element("tr", {className: "baseline"}, ...head.map((h, i) => element("td", {className: alignment(i)}, cells[i] ?? (h === "run" ? model : "")))));
   }
   byId("table").replaceChildren(

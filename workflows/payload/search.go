@@ -6,6 +6,8 @@ import (
 	"math"
 	"strings"
 	"time"
+
+	"github.com/paretopress/paretopress/objective"
 )
 
 // Take records what a step reports about the search, elapsed after the search began.
@@ -14,7 +16,7 @@ func (s *State) Take(adv AdvanceResult, elapsed time.Duration) {
 	if s.Time > 0 {
 		s.Elapsed = elapsed
 	}
-	s.Best, s.BestBytes, s.Ended = adv.Best, adv.BestBytes, adv.Ended
+	s.Best, s.BestBytes, s.Fitness, s.Ended = adv.Best, adv.BestBytes, adv.Fitness, adv.Ended
 	s.Candidates = cmp.Or(adv.Asked, s.Candidates+int64(adv.Candidates)) // older workers leave Asked out
 	s.Machines = adv.Machines
 	s.Front = adv.Front[:min(len(adv.Front), FrontRows)]
@@ -28,8 +30,12 @@ func (s State) Progress(budget int64) Progress {
 	if s.Time > 0 && s.Elapsed.Seconds()/s.Time.Seconds() >= float64(s.Tokens)/float64(max(1, budget)) {
 		p = Progress{Done: int64(min(s.Elapsed, s.Time).Seconds()), Total: int64(math.Ceil(s.Time.Seconds())), Unit: "seconds"}
 	}
-	if s.Best > 0 {
-		p.Note = fmt.Sprintf("best KL %.3g", s.Best)
+	if !objective.Fitness(s.Fitness).OnText() {
+		p.Note = fmt.Sprintf("best %s %.5g, ", s.Fitness, s.Best)
+	} else if s.Best > 0 {
+		if p.Note = fmt.Sprintf("best KL %.3g", s.Best); s.Fitness != "" {
+			p.Note = fmt.Sprintf("best NLL %.4f", s.Best)
+		}
 		if s.BestBytes > 0 {
 			p.Note += fmt.Sprintf(" at %.2f MB", float64(s.BestBytes)/1e6)
 		}

@@ -36,6 +36,7 @@ type RunInput struct {
 	// end. Timed has them timed in any case.
 	Check  bool   `json:"check,omitempty"`
 	Timed  bool   `json:"timed,omitempty"`
+	Needs  Needs  `json:"needs,omitzero"`
 	Tuning Tuning `json:"tuning,omitzero"`
 	// Attributes reports whether the namespace has the search attributes of this package, so that
 	// the workflows may set them; see workflows.RegisterAttributes. Setting a missing one would
@@ -52,6 +53,7 @@ type Tuning struct {
 	Attempts    int           `json:"attempts,omitempty"`      // attempts of an activity before it counts as failed [5]
 	StepsPerRun int           `json:"steps_per_run,omitempty"` // steps before continue-as-new; 0 = when Temporal suggests it
 	Queues      Queues        `json:"queues,omitzero"`
+	Needs       Needs         `json:"needs,omitzero"` // the workflow takes them from [RunInput]
 	// Key is the id of the key that the job is encrypted with. It has queues of its own, which only
 	// workers with that key poll.
 	Key string `json:"key,omitempty"`
@@ -59,6 +61,12 @@ type Tuning struct {
 	// proportion to its Weight [1], however many jobs it has.
 	Team   string  `json:"team,omitempty"`
 	Weight float32 `json:"weight,omitempty"`
+}
+
+// Needs names what only some workers have. The steps that need it go to queues that only they poll.
+type Needs struct {
+	Command   string `json:"command,omitempty"`   // that measures the fitness, for Evaluate
+	Optimizer string `json:"optimizer,omitempty"` // a method that a program has added, for the steps on the folder
 }
 
 // Elsewhere reports whether machines without the job's folder do a part of it.
@@ -248,6 +256,7 @@ type State struct {
 	Tokens     int64         `json:"tokens"`     // spent, as the log counts: resumed runs included
 	Best       float64       `json:"best"`       // as in [AdvanceResult], like BestBytes
 	BestBytes  int64         `json:"best_bytes,omitempty"`
+	Fitness    string        `json:"fitness,omitempty"`
 	Front      []FrontRow    `json:"front,omitempty"`
 	Ended      string        `json:"ended,omitempty"` // why it ended before its budget was spent; see [EndedTime]
 	Control    Control       `json:"control"`
@@ -319,6 +328,7 @@ type AdvanceResult struct {
 	// if the search has no target.
 	Best      float64 `json:"best"`
 	BestBytes int64   `json:"best_bytes,omitempty"`
+	Fitness   string  `json:"fitness,omitempty"` // what Best is, if it is known and no KL divergence
 }
 
 // FrontRows is the maximum number of rows of a front in a payload or on a page.
