@@ -50,8 +50,12 @@ func TestFitnessCommand(t *testing.T) {
 	_, err := RunLocal(t.Context(), folder, 0, Options{}, nil)
 	require.ErrorContains(t, err, `exit status 3, its last line was "no such harness"`)
 
+	runtest.WriteFile(t, script, []byte("[ $2 = search ] || exit 4\n"+early))
+	_, err = RunLocal(t.Context(), folder, 0, Options{Slots: 2}, nil)
+	require.ErrorContains(t, err, "final models could be measured")
+
 	runtest.WriteFile(t, script, []byte(early))
-	runtest.Run(t, folder, Options{Slots: 2})
+	runtest.Run(t, folder, Options{})
 	f, err := front.Read(folder)
 	require.NoError(t, err)
 	require.Zero(t, f.Failed, "the mended command measures the same candidates again")

@@ -12,6 +12,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/rundir"
@@ -105,10 +106,17 @@ func nextLine(ctx context.Context, r *bufio.Reader) ([]byte, error) {
 func (w *Workbench) answer(ctx context.Context, r *rundir.Run, line []byte) (a oracleAnswer, err error) {
 	var q oracleQuestion
 	d := json.NewDecoder(bytes.NewReader(line))
-	if d.DisallowUnknownFields(); d.Decode(&q) != nil || q.Part != "" && q.Part != rundir.PartSearch && q.Part != rundir.PartHeldOut {
-		return a, fault.Mark(fault.ErrCandidate, errors.New(`want a line such as {"levels": [0, 2, 1], "part": "held-out", "windows": [0, 1]}`))
+	d.DisallowUnknownFields()
+	switch err = d.Decode(&q); {
+	case err != nil:
+		err = fmt.Errorf(`%w; want a line such as {"levels": [0, 2, 1], "part": "held-out", "windows": [0, 1]}`, err)
+	case q.Part != "" && q.Part != rundir.PartSearch && q.Part != rundir.PartHeldOut:
+		err = fmt.Errorf("part %q is neither %s nor %s", q.Part, rundir.PartSearch, rundir.PartHeldOut)
+	default:
+		slices.Sort(q.Windows)
+		q.Windows, err = slices.Compact(q.Windows), r.Space.Check(q.Levels)
 	}
-	if err := r.Space.Check(q.Levels); err != nil {
+	if err != nil {
 		return a, fault.Mark(fault.ErrCandidate, err)
 	}
 	ask := rundir.Ask{Part: cmp.Or(q.Part, rundir.PartSearch), Trials: []search.Trial{{Candidate: q.Levels, Windows: q.Windows}}}

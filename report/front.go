@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 
+	"gonum.org/v1/plot"
 	"gonum.org/v1/plot/plotter"
 	"gonum.org/v1/plot/vg"
 	"gonum.org/v1/plot/vg/draw"
@@ -22,7 +23,8 @@ var errUnmeasured = errors.New("report: nothing is measured yet, as after run --
 // and of their baselines, in a format: svg, png or pdf. It is 16 cm wide, and a PNG has 300 dots an
 // inch. Sparsity stands for size where the runs chose sparsities. The models of one target would lie
 // on top of each other, so each gets a row instead, unless others' files or the presets of a single
-// run bring other sizes. It is an error if no model has a divergence above 0.
+// run bring other sizes. Runs that all went by another fitness show that in place of KL. It is an
+// error if no model has a divergence above 0.
 func WriteFront(w io.Writer, format string, runs []Run) error {
 	var all []Model
 	for _, run := range runs {
@@ -34,10 +36,20 @@ func WriteFront(w io.Writer, format string, runs []Run) error {
 	size := sizeAxisOf(runs, all)
 	alike := len(distinct(runs, func(r Run) string { return subject(r.Model, r.Target) })) == 1
 	spread := slices.ContainsFunc(all, func(m Model) bool { return m.Name != "" || len(runs) == 1 && len(m.Presets) > 0 })
-	if alike && runs[0].Target != "" && !spread {
+	fitness := runs[0].Fitness
+	if len(distinct(runs, func(r Run) string { return string(r.Fitness) })) > 1 || slices.ContainsFunc(all, func(m Model) bool { return m.Name != "" }) {
+		fitness = ""
+	}
+	if alike && runs[0].Target != "" && !spread && fitness == "" {
 		return writeRows(w, format, runs, size)
 	}
-	f := &frontFigure{figure: newFigure(titleOf(runs), size.title(), klTitle(all)), size: size}
+	f := &frontFigure{figure: newFigure(titleOf(runs), size.title(), klTitle(all)), size: size, fitness: fitness}
+	if fitness != "" {
+		f.y, f.Y.Scale, f.Y.Tick.Marker = fitness.Name(), plot.LinearScale{}, linearTicks{}
+		if fitness.OnText() {
+			f.y = "perplexity"
+		}
+	}
 	names := namesOf(runs)
 	for i, run := range runs {
 		style := draw.GlyphStyle{Color: palette[i%len(palette)], Radius: 2.8, Shape: draw.CircleGlyph{}}
@@ -142,8 +154,22 @@ func (a sizeAxis) text(m Model) string { return fmt.Sprintf("%.3g %s", a.of(m), 
 // frontFigure is a figure of size against KL divergence.
 type frontFigure struct {
 	*figure
-	size   sizeAxis
-	series []series
+	size    sizeAxis
+	fitness objective.Fitness // that takes the place of KL, on a linear axis
+	series  []series
+}
+
+// height returns where a model lies on the vertical axis, with the ends of its bar of errors.
+func (f *frontFigure) height(m Model) (low, y, high float64) {
+	switch {
+	case f.fitness == "":
+		return below(m.KL.Value, m.KL.Error), m.KL.Value, m.KL.Value + m.KL.Error
+	case f.fitness.OnText():
+		p := perplexity(m.NLL)
+		return p.Value - p.Error, p.Value, p.Value + p.Error
+	}
+	y = m.Numbers[f.fitness.Name()]
+	return y, y, y
 }
 
 // series is the models of an entry of the legend in one run.
@@ -161,8 +187,9 @@ func (f *frontFigure) add(run Run, name string, mark draw.GlyphStyle, joined boo
 		return
 	}
 	for _, m := range s.models {
-		f.include(f.size.of(m), below(m.KL.Value, m.KL.Error))
-		f.include(f.size.of(m), m.KL.Value+m.KL.Error)
+		low, _, high := f.height(m)
+		f.include(f.size.of(m), low)
+		f.include(f.size.of(m), high)
 	}
 	if joined {
 		if s.line = (draw.LineStyle{Color: mark.Color, Width: 1.3}); mark.Color == grey {
@@ -203,8 +230,9 @@ func (f *frontFigure) paint(c draw.Canvas, at func(x, y float64) vg.Point) {
 		var line []vg.Point
 		for i, m := range s.models {
 			x := f.size.of(m)
-			low, high := at(x, below(m.KL.Value, m.KL.Error)), at(x, m.KL.Value+m.KL.Error)
-			line = append(line, at(x, m.KL.Value))
+			least, y, most := f.height(m)
+			low, high := at(x, least), at(x, most)
+			line = append(line, at(x, y))
 			c.StrokeLines(draw.LineStyle{Color: s.mark.Color, Width: 0.7}, []vg.Point{low, high})
 			c.DrawGlyph(s.mark, line[i])
 			r.take(low, high, 1)
@@ -220,6 +248,7 @@ func (f *frontFigure) paint(c draw.Canvas, at func(x, y float64) vg.Point) {
 		if m.Name != "" {
 			ink = otherInk
 		}
-		r.label(c, at(f.size.of(m), m.KL.Value), m.label(), ink)
+		_, y, _ := f.height(m)
+		r.label(c, at(f.size.of(m), y), m.label(), ink)
 	}
 }

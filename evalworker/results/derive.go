@@ -53,6 +53,10 @@ func deriveFront(r *rundir.Run, in payload.ReportInput) (*reportBuilder, front.F
 	if err != nil {
 		return nil, front.Front{}, err
 	}
+	if !rep.partial && r.Job.FitnessCommand != "" && len(rep.finals) > 0 && !slices.ContainsFunc(rep.finals, func(f *finalScore) bool { return f.score != nil }) {
+		// The run must not count as done, so that a mended command gets these models again.
+		return nil, front.Front{}, fault.Mark(fault.ErrCandidate, fmt.Errorf("evalworker: none of the %d final models could be measured: %s", len(rep.finals), rep.finals[0].failed))
+	}
 	result := rep.front().Of(r.Job)
 	if in.Ended != payload.EndedSmallBudget {
 		result.Ended = cmp.Or(in.Ended, result.Ended)
@@ -157,6 +161,7 @@ type finalScore struct {
 	phenotype string
 	score     *rundir.Score // nil if there is none
 	answers   []int         // to the questions of the job's task; nil if there are none
+	failed    string        // why there is no score
 	roles     []Role
 }
 
@@ -272,7 +277,7 @@ func (p *reportBuilder) readFinal(name string) error {
 		if !ok && !p.partial {
 			return fmt.Errorf("evalworker: candidate %d of %s has no score", i, name)
 		}
-		f := &finalScore{candidate: t.Candidate, phenotype: phenotype}
+		f := &finalScore{candidate: t.Candidate, phenotype: phenotype, failed: s.Failed}
 		if p.noteFailure(s); ok && s.Failed == "" {
 			f.score, f.answers = &s, r.ReadAnswers(digest)
 		}

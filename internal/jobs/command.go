@@ -12,7 +12,7 @@ import (
 // Key returns the job as YAML without the settings that do not affect the result, so that equal
 // work has equal keys. Digests of the model and the texts are in it where the job has them.
 func (j Run) Key() ([]byte, error) {
-	j.Workers, j.Bank, j.KnownAs = 0, "", ""
+	j.Workers, j.Bank, j.KnownAs, j.FitnessLimit = 0, "", "", 0
 	if j.Memory != "" { // which the target follows from
 		j.Target = ""
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/command"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
 )
@@ -72,12 +73,14 @@ const measuredGenerations = 6
 
 // setFitness sets the defaults that follow from a fitness other than KL. SeqLen must be set.
 func (j *Run) setFitness() {
-	switch j.Fitness = strings.TrimPrefix(j.Fitness, "min:"); j.Fitness {
-	case "", objective.KL.Name:
+	if j.Fitness = strings.TrimPrefix(j.Fitness, "min:"); j.Fitness == "" || j.Fitness == objective.KL.Name {
 		j.Fitness = ""
 		return
-	case "ppl", "perplexity": // which orders candidates as its logarithm does
-		j.Fitness = objective.NLL.Name
+	}
+	// Perplexity orders candidates as its logarithm does. A command may print numbers of these names.
+	others := map[string]objective.Objective{"ppl": objective.NLL, "perplexity": objective.NLL, "accuracy": objective.Error, "max:accuracy": objective.Error}
+	if o, ok := others[j.Fitness]; ok && j.FitnessCommand == "" {
+		j.Fitness = o.Name
 	}
 	if keys, _ := j.evoPressKeys(); j.Target == "" && keys == nil {
 		set(&j.Method, MethodNSGA2)
@@ -95,6 +98,19 @@ func (j *Run) setFitness() {
 	}
 }
 
+// NoteFitnessLimit puts the job's FitnessLimit in force in the folder of its run.
+func (j Run) NoteFitnessLimit(folder string) error {
+	if j.FitnessLimit == 0 {
+		return nil
+	}
+	was, err := read[Run](folder, jobdir.RunJob, "run folder")
+	if err != nil || was.FitnessLimit == j.FitnessLimit {
+		return err
+	}
+	was.FitnessLimit = j.FitnessLimit
+	return was.Write(folder)
+}
+
 // validateFitness checks the fitness and its command.
 func (j Run) validateFitness() error {
 	f, has := j.Goal(), j.FitnessCommand != ""
@@ -106,7 +122,7 @@ func (j Run) validateFitness() error {
 	case !has && j.FitnessLimit != 0, j.FitnessLimit < 0:
 		return fault.Setting("fitness-limit", "it is the time that --fitness-command may take, more than 0")
 	case j.Fitness == objective.Error.Name && j.Task == "":
-		return fault.Setting("fitness", "%s needs --task", j.Fitness)
+		return fault.Setting("fitness", "accuracy and error need --task, or a --fitness-command that prints them")
 	case j.Fitness != "" && j.Method == MethodGuided:
 		return fault.Setting("method", "%s follows the gradients of the KL; --fitness %s needs %s, %s or %s", MethodGuided, j.Fitness, MethodEvoPress, MethodNSGA2, MethodLINAS)
 	case j.Measures() && (j.Schedule == SchedulePublished || len(j.Survivors)+len(j.StageTokens) > 0):

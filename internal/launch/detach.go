@@ -112,6 +112,7 @@ func (ln *Launcher) jobForWorkers(ctx context.Context, r resolve.RunRequest) (jo
 	if err := noCommands(job); err != nil {
 		return job, err
 	}
+	ln.Resolver.SayFitness(job)
 	if _, err = ln.Resolver.SpaceOf(ctx, job); errors.As(err, new(*resolve.Undownloaded)) {
 		return job, nil
 	}

@@ -149,7 +149,7 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 			ln.Say("also    %s stops with this command, unless another one follows it; go on with: %s", other, ln.ResumeCommand(other))
 		}
 	}
-	if err != nil && !workflows.Resumable(err) {
+	if err != nil && !workflows.Resumable(err) && len(ln.Resolver.Commands) == 0 { // a command can be mended
 		return fmt.Errorf("%s %s: %w", k.Name, p.ID, err)
 	}
 	if err != nil {
@@ -190,6 +190,10 @@ func again(quick bool) string {
 // leave ends a command that the user has interrupted: its job goes on if the server does, and is
 // stopped otherwise.
 func (ln *Launcher) leave(b *Backend, k catalog.Kind, p catalog.Location, quick bool) error {
+	if b.stays() && len(ln.Resolver.Commands) > 0 {
+		ln.Say("\nthe job waits, since no other process runs its --fitness-command; go on with: paretopress %s --resume --out %s%s", k.Command, jobs.ShellWord(p.Folder), ln.ServerFlags())
+		return ui.ErrInterrupted
+	}
 	if b.stays() && ln.Remote != nil {
 		ln.Say("\nthe other machines finish what they have begun; a worker that stays takes a run over after some minutes, and this machine goes on with: paretopress %s --resume --out %s%s%s", k.Command, jobs.ShellWord(p.Folder), again(quick), ln.ServerFlags())
 		return ui.ErrInterrupted

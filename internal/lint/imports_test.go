@@ -121,7 +121,7 @@ var arrows = map[string][]string{
 var tests = map[string][]string{
 	"cmd/paretopress":            {"internal/store/storetest", "internal/durable", "internal/modeltest"},
 	"internal/store":             {"internal/store/storetest"},
-	".":                          {"internal/modeltest"},
+	".":                          {"internal/modeltest", "search"},
 	"internal/cli":               {".", "internal/builtin", "internal/devserver/lease", "internal/hub/hubtest", "internal/llama/llamatest", "internal/modeltest", "internal/packed", "internal/store", "internal/store/storetest", "model/gguf", "space"},
 	"evalworker/evaluator":       {"internal/modeltest"},
 	"evalworker/corpus":          {"internal/modeltest"},

@@ -29,7 +29,7 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	if p.Searched.Plan != nil {
 		rs.Say("method  %v", p.Searched.Plan)
 	}
-	rs.sayFitness(p.Job)
+	rs.SayFitness(p.Job)
 	on := CheckSizes(p.Job, ck, p.Searched.Space)
 	for _, remark := range on.Remarks {
 		rs.Say("%s", remark)
@@ -75,8 +75,8 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	return nil
 }
 
-// sayFitness says what the search goes by, where forecasts or the objectives suggest otherwise.
-func (rs *Resolver) sayFitness(j jobs.Run) {
+// SayFitness says what the search goes by, where forecasts or the objectives suggest otherwise.
+func (rs *Resolver) SayFitness(j jobs.Run) {
 	if j.Measures() && j.Budget < jobs.NoBudget {
 		rs.Say("fitness %s, measured on up to %d candidates; no forecast includes the time for that", j.Fitness, j.Budget/int64(j.SeqLen))
 	}

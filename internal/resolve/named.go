@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
@@ -75,10 +76,10 @@ func (p RunPlan) Write() error {
 	return errors.Join(p.Job.Write(p.Folder), evalworker.SetNamed(p.Folder, p.named))
 }
 
-// Update notes in the folder of a run that has begun where its models are now, and the path for
-// its GGUF file. A run that is resumed without one keeps its own.
+// Update notes in the folder of a run that has begun where its models are now, the time for its
+// command and the path for its GGUF file. A run that is resumed without one keeps its own.
 func (p RunPlan) Update() error {
-	if err := p.noteModels(); err != nil || p.named == "" && p.Resume {
+	if err := cmp.Or(p.noteModels(), p.Job.NoteFitnessLimit(p.Folder)); err != nil || p.named == "" && p.Resume {
 		return err
 	}
 	return evalworker.SetNamed(p.Folder, p.named)

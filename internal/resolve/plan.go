@@ -138,7 +138,7 @@ func (rs *Resolver) planNamed(ctx context.Context, r RunRequest) (p RunPlan, err
 	if e != nil || folder == "" {
 		return RunPlan{}, cmp.Or(e, err)
 	}
-	r.Job = jobs.Run{Budget: r.Job.Budget, Time: r.Job.Time, Workers: r.Job.Workers}
+	r.Job = jobs.Run{Budget: r.Job.Budget, Time: r.Job.Time, Workers: r.Job.Workers, FitnessLimit: r.Job.FitnessLimit}
 	r.Out, r.given = folder, slices.DeleteFunc(slices.Clone(r.Typed), func(key string) bool { return !slices.Contains(limitKeys, key) })
 	if p, err = rs.planResume(ctx, r.Request); gone(p.Job.Model) || gone(p.Job.Teacher) {
 		p.Job, p.moved = p.Job.At(job.Model, job.Teacher), true

@@ -18,7 +18,7 @@ import (
 )
 
 // limitKeys are the flags of a job that may be others when it is resumed.
-var limitKeys = []string{"budget", "time", "workers"}
+var limitKeys = []string{"budget", "time", "workers", "fitness-limit"}
 
 // planGiven is planNamed, but --resume begins a job that is named and has not begun: so one command
 // does for every night.
@@ -102,6 +102,9 @@ func (rs *Resolver) planResume(ctx context.Context, r Request[jobs.Run]) (p RunP
 	}
 	if slices.Contains(keys, "workers") {
 		p.Job.Workers = given.Workers
+	}
+	if slices.Contains(keys, "fitness-limit") {
+		p.Job.FitnessLimit = given.FitnessLimit
 	}
 	p.Relimited = p.Job.Budget != was.Budget || p.Job.Time != was.Time
 	if err := p.Job.Named(p.Folder).Validate(); err != nil {

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -10,18 +11,24 @@ import (
 )
 
 // PrintNumbers prints what a task or a command has measured of the models of a front, and the
-// candidates on which it has failed. It prints nothing if the search went by a text.
+// candidates on which it has failed; of a search by NLL the perplexities, and nothing of one by KL.
 func (con *Console) PrintNumbers(f front.Front) {
-	if f.Fitness.OnText() {
+	if f.Fitness == "" {
 		return
 	}
+	name, others := f.Fitness.Name(), objective.Numbers{}
+	if f.Fitness.OnText() {
+		name = "perplexity"
+	}
 	numbers := func(m *front.Measured) objective.Numbers {
-		if m == nil {
+		switch {
+		case m == nil:
 			return nil
+		case f.Fitness.OnText():
+			return objective.Numbers{name: math.Exp(m.NLL.Value)}
 		}
 		return m.Numbers
 	}
-	name, others := f.Fitness.Name(), objective.Numbers{}
 	for _, p := range f.Points {
 		maps.Copy(others, numbers(p.HeldOut))
 	}
@@ -29,6 +36,9 @@ func (con *Console) PrintNumbers(f front.Front) {
 	held := append([]string{name}, slices.Sorted(maps.Keys(others))...)
 	var rows [][]string
 	add := func(label string, bytes int64, searched, heldOut *front.Measured) {
+		if searched == nil && heldOut == nil {
+			return
+		}
 		row := []string{label, Megabytes(bytes), numbers(searched).Text(name)}
 		for _, n := range held {
 			row = append(row, numbers(heldOut).Text(n))
@@ -54,7 +64,7 @@ func (con *Console) PrintNumbers(f front.Front) {
 	if f.Fitness.Max() {
 		better = "higher"
 	}
-	con.Printf("The search went by %s, of which %s is better. Its own numbers flatter its answer (*).\n", name, better)
+	con.Printf("The search went by %s, of which %s is better. Its own numbers flatter what it chose (*), for each size.\n", name, better)
 	for _, why := range f.Failures {
 		con.Printf("failed  %s\n", why)
 	}
