@@ -168,7 +168,7 @@ func frontTable(rows []payload.FrontRow) string {
 		b.WriteString(fmt.Sprintf("| %s | %.3f |", megabytes(r.Bytes), r.Bits))
 		for _, o := range objective.List() {
 			if r.Scored() {
-				b.WriteString(fmt.Sprintf(" %.4f", *r.Of(o)))
+				fmt.Fprintf(&b, " %.4f", *r.Of(o))
 			}
 			b.WriteString(" |")
 		}

@@ -156,7 +156,11 @@ func (pr *Printer) printChosen(label string, m front.Model, first front.Front) {
 	}
 	pr.Printf("%-8s%s\n", label, text)
 	if own, original := accuracyOf(m.HeldOut), accuracyOf(first.Dense); own != nil && original != nil {
-		pr.Printf("task    accuracy %s on %d questions; the original %s, by chance %.3f\n", own.Accuracy.Text(3), own.Questions, original.Accuracy.Text(3), own.Chance)
+		of := original.Accuracy.Text(3)
+		if original.Questions != own.Questions { // a search by accuracy is judged on the half that it has not seen
+			of += fmt.Sprintf(" on all %d", original.Questions)
+		}
+		pr.Printf("task    accuracy %s on %d questions; the original %s, by chance %.3f\n", own.Accuracy.Text(3), own.Questions, of, own.Chance)
 	}
 }
 
