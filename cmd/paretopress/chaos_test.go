@@ -30,6 +30,15 @@ func jobWith(flags ...string) []string {
 	return job
 }
 
+// lightJob is jobWith on a random model that has as many units as the builtin one and a fifteenth of
+// its weights. Its search has as many steps, which together still take a second: enough for a test
+// that acts as soon as it sees a file, but not for one that has to start a command first.
+func lightJob(t *testing.T, flags ...string) []string {
+	t.Helper()
+	model := modeltest.FolderOf(t, modeltest.Model{Layers: 6, Hidden: 64, Heads: 4, KVHeads: 2, HeadDim: 16, FFN: 128})
+	return append(jobWith(flags...), "--model", model, "--text", proseFile(t))
+}
+
 // undisturbed runs a job without any fault and returns its front.json.
 func undisturbed(t *testing.T, job []string) []byte {
 	t.Helper()
@@ -45,10 +54,10 @@ var reference struct {
 	front []byte
 }
 
-// referenceFront returns the front.json of an undisturbed run of smallJob, with one worker.
+// referenceFront returns the front.json of an undisturbed run of lightJob, with one worker.
 func referenceFront(t *testing.T) []byte {
 	t.Helper()
-	reference.Do(func() { reference.front = undisturbed(t, smallJob) })
+	reference.Do(func() { reference.front = undisturbed(t, lightJob(t)) })
 	require.NotNil(t, reference.front, "the undisturbed run has failed")
 	return reference.front
 }
@@ -62,7 +71,7 @@ func TestKillEverything(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
 	out := filepath.Join(data, "run")
-	args := append([]string{"run", "--json", "--out", out, "--workers", "2"}, smallJob...)
+	args := append([]string{"run", "--json", "--out", out, "--workers", "2"}, lightJob(t)...)
 	for _, write := range []string{`link .*/prepared.json`, `sync .*/units/`, `rename .*/costs/`, `rename .*/scores/`, `link .*/log/000003`, `write .*/final.json`, `rename .*/report.html`} {
 		startDoomed(t, write, data, args...).dies(t)
 		args = []string{"run", "--json", "--resume", "--out", out}
@@ -81,7 +90,7 @@ func TestKillWorkerAndServer(t *testing.T) {
 	data := t.TempDir()
 	server := serve(t, data, "0")
 	out := filepath.Join(data, "run")
-	client := start(t, data, append([]string{"run", "--json", "--out", out}, smallJob...)...)
+	client := start(t, data, append([]string{"run", "--json", "--out", out}, lightJob(t)...)...)
 	for _, write := range []string{`sync .*/units/`, `syncdir .*/log$`, `syncdir .*/scores$`} {
 		startDoomed(t, write, data, "worker").dies(t)
 	}
@@ -102,7 +111,8 @@ func TestInterrupt(t *testing.T) {
 	want := referenceFront(t)
 	data := t.TempDir()
 	out := filepath.Join(data, "run")
-	p := start(t, data, append([]string{"run", "--json", "--out", out}, smallJob...)...)
+	job := lightJob(t)
+	p := start(t, data, append([]string{"run", "--json", "--out", out}, job...)...)
 	p.waitFor(t, filepath.Join(out, "log", "000001.json"))
 	p.interrupt(t)
 	if !strings.Contains(p.err.String(), "--resume --out "+out) {
@@ -116,7 +126,7 @@ func TestInterrupt(t *testing.T) {
 		return len(list)
 	}
 	before := steps()
-	p = start(t, data, append([]string{"run", "--out", filepath.Join(data, "other")}, smallJob...)...)
+	p = start(t, data, append([]string{"run", "--out", filepath.Join(data, "other")}, job...)...)
 	p.end(t, 30*time.Second)
 	if code := p.ProcessState.ExitCode(); code != 2 || !strings.Contains(p.err.String(), "--resume --out "+out) {
 		t.Errorf("the same job in another folder: exit code %d\n%s", code, p.err.String())
@@ -126,7 +136,7 @@ func TestInterrupt(t *testing.T) {
 		t.Fatal(err)
 	}
 	name := strings.TrimSpace(string(id))
-	p = start(t, data, append([]string{"run"}, jobWith("--seed", "8", "--budget", "1000")...)...)
+	p = start(t, data, append([]string{"run"}, lightJob(t, "--seed", "8", "--budget", "1000")...)...)
 	if err := p.end(t, 3*time.Minute); err != nil || strings.Contains(p.err.String(), name) || steps() != before {
 		t.Errorf("another job: %v, %d steps of the first, had %d\n%s", err, steps(), before, tail(p.err.String()))
 	}
@@ -148,7 +158,7 @@ func TestInterrupt(t *testing.T) {
 	again := append(strings.Fields(resume)[1:], "--json")
 	startDoomed(t, `create .*/(log/|final.json)`, data, again...).dies(t)
 	before = steps()
-	p = start(t, data, append([]string{"run"}, jobWith("--seed", "9", "--budget", "1000")...)...)
+	p = start(t, data, append([]string{"run"}, lightJob(t, "--seed", "9", "--budget", "1000")...)...)
 	if p.succeeds(t); steps() != before || !strings.Contains(p.err.String(), "jobs resume "+name) {
 		t.Errorf("another job: %d steps of the killed one, had %d\n%s", steps(), before, tail(p.err.String()))
 	}
@@ -169,8 +179,8 @@ func TestSuccessor(t *testing.T) {
 	first := start(t, data, append([]string{"run", "--out", filepath.Join(data, "first")}, jobWith("--seed", "9", "--budget", "10M")...)...)
 	first.waitFor(t, filepath.Join(data, "first", "log", "000000.json"))
 	out := filepath.Join(data, "second")
-	second := start(t, data, append([]string{"run", "--json", "--out", out}, smallJob...)...)
-	third := start(t, data, append([]string{"run", "--json", "--out", filepath.Join(data, "third")}, jobWith("--seed", "8", "--budget", "4k")...)...)
+	second := start(t, data, append([]string{"run", "--json", "--out", out}, lightJob(t)...)...)
+	third := start(t, data, append([]string{"run", "--json", "--out", filepath.Join(data, "third")}, lightJob(t, "--seed", "8", "--budget", "4k")...)...)
 	second.waitFor(t, filepath.Join(out, "job.yaml"))
 	third.waitFor(t, filepath.Join(data, "third", "job.yaml"))
 	second.waitFor(t, filepath.Join(out, "prepared.json"))
@@ -218,7 +228,7 @@ func TestResumeAfterCancel(t *testing.T) {
 // once: the delta must equal the delta of an uninterrupted training.
 func TestKillTraining(t *testing.T) {
 	t.Parallel()
-	small := []string{"finetune", "--json", "--seq-len", "64", "--max-windows", "64", "--steps", "40", "--batch", "2", "--density", "0.05", "--numerics", "exact"}
+	small := []string{"finetune", "--json", "--seq-len", "64", "--max-windows", "16", "--steps", "24", "--batch", "2", "--density", "0.05", "--numerics", "exact"}
 	train := func(data string, args ...string) *program { return start(t, data, append(small, args...)...) }
 	data := t.TempDir()
 	whole := filepath.Join(data, "whole")

@@ -194,7 +194,7 @@ func TestEmptiedStore(t *testing.T) {
 	address := "127.0.0.1:" + serve(t, filepath.Join(dir, "server"), "0").port(t)
 	start(t, filepath.Join(dir, "worker"), "worker", "--address", address, "--store", shared)
 	out := filepath.Join(dir, "run")
-	laptop := start(t, filepath.Join(dir, "laptop"), append([]string{"run", "--json", "--address", address, "--store", shared, "--out", out}, smallJob...)...)
+	laptop := start(t, filepath.Join(dir, "laptop"), append([]string{"run", "--json", "--address", address, "--store", shared, "--out", out}, lightJob(t)...)...)
 	for i, names := range [][]string{{"objects"}, {"paretopress.json", "objects", "banks", "scores"}} {
 		laptop.waitFor(t, filepath.Join(out, "log", fmt.Sprintf("%06d.json", 3*i)))
 		for _, name := range names {

@@ -106,7 +106,7 @@ func TestHosts(t *testing.T) {
 		t.Skip("takes a minute: make faults")
 	}
 	h := newHosts(t, "bucket", "server", "laptop", "worker0", "worker1", "worker2")
-	want := referenceFront(t)
+	want := undisturbed(t, smallJob)
 	bucket := storetest.BucketAt(t, h.listen("bucket", "9000"), nil)
 	dir := t.TempDir()
 	server := h.start("server", filepath.Join(dir, "server"), "server", "--ip", "0.0.0.0", "--workers", "0")

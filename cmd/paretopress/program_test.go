@@ -144,6 +144,7 @@ func startCommand(t *testing.T, data string, command []string, env ...string) *p
 	t.Helper()
 	p := &program{Cmd: exec.Command(command[0], command[1:]...), ended: make(chan struct{})}
 	p.Env = append(os.Environ(), "PARETOPRESS_DATA="+data, "PARETOPRESS_HEARTBEAT=3s", "TEMPORAL_ADDRESS=", "TEMPORAL_PROFILE=", asProgram+"=1")
+	p.Env = append(p.Env, "GOGC=400") // a server leaves much garbage in a small heap when it starts
 	p.Env = append(p.Env, env...)
 	p.Stdout, p.Stderr = &p.out, &p.err
 	if err := p.Start(); err != nil {

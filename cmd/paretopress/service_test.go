@@ -235,7 +235,7 @@ func TestDriveAway(t *testing.T) {
 	s.bucket.url = drive
 	worker := s.work(0)
 	s.workers = []*program{worker}
-	s.detach(smallJob)
+	s.detach(lightJob(t))
 	worker.says(t, "step=Advance")
 	require.NoError(t, worker.Process.Signal(syscall.SIGSTOP)) // a mount point is never missing in between
 	require.NoError(t, errors.Join(os.Rename(drive, drive+".away"), os.MkdirAll(drive, 0o755), worker.Process.Signal(syscall.SIGCONT)))
