@@ -51,16 +51,24 @@ func TestCarriedStatesAreSaved(t *testing.T) {
 					all = append(all, model.Variant{m.Name: scaledUnit(t, ck, m.Name, 0.5)})
 				}
 			}
+			var want []Outcome
+			for _, v := range all {
+				one, err := alone.Score(t.Context(), windows, nil, []model.Variant{v}, nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				want = append(want, one[0])
+			}
 			for range 2 { // the second time from the cache, and in the other order
 				slices.Reverse(all)
+				slices.Reverse(want)
 				got, err := together.Score(t.Context(), windows, nil, all, nil)
 				if err != nil {
 					t.Fatal(err)
 				}
-				for i, v := range all {
-					want, err := alone.Score(t.Context(), windows, nil, []model.Variant{v}, nil)
-					if err != nil || !reflect.DeepEqual(got[i], want[0]) {
-						t.Fatalf("%v: candidate %d scores %v, and alone %v (%v)", numerics, i, got[i], want, err)
+				for i := range all {
+					if !reflect.DeepEqual(got[i], want[i]) {
+						t.Fatalf("%v: candidate %d scores %v, and alone %v", numerics, i, got[i], want[i])
 					}
 				}
 			}

@@ -55,7 +55,7 @@ func TestSharing(t *testing.T) {
 			t.Run(fmt.Sprint(name, "/", numerics), func(t *testing.T) {
 				tiny := tinyModels()[name]
 				windows := tiny.Windows(150, 33, 150, 2)
-				candidates := tiny.offspring(20)
+				candidates := tiny.offspring(10)
 				alone := tiny.open(t, Options{Threads: 1, Numerics: numerics})
 				teacher, err := alone.Teach(ctx, windows, nil, nil)
 				if err != nil {

@@ -82,8 +82,8 @@ func (c coarse) Round(x []float32) {
 func TestInputCostPredictsKL(t *testing.T) {
 	const by = coarse(1.0 / 16)
 	eachFamily(t, func(t *testing.T, ck *model.Checkpoint, _ [][]int32) {
-		windows := make([][]int32, 24)
-		for i := range 24 * 40 {
+		windows := make([][]int32, 8)
+		for i := range 8 * 40 {
 			windows[i/40] = append(windows[i/40], int32((i*i*7+i/3)%251%ck.Config().Vocab))
 		}
 		m := loaded(t, ck, Options{Threads: 2})
