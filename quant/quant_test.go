@@ -183,8 +183,8 @@ func reference(l packed.Layout, w []float32, g []float32, rows, cols int) []floa
 	scale, zero := make([]float64, rows), make([]float64, rows)
 	span := l.Span(cols)
 	for j := range cols {
-		now := mat.DenseCopyOf(&inv)
-		d := now.At(j, j)
+		now := inv.RawRowView(j) // the update below leaves row and column j as they are
+		d := now[j]
 		for i := range rows {
 			row := x[i*cols : (i+1)*cols]
 			if j%span == 0 {
@@ -193,13 +193,14 @@ func reference(l packed.Layout, w []float32, g []float32, rows, cols int) []floa
 			q := naiveRound(l, row[j], scale[i], zero[i])
 			e := (row[j] - q) / d
 			for k := j + 1; k < cols; k++ {
-				row[k] -= e * now.At(j, k)
+				row[k] -= e * now[k]
 			}
 			row[j] = q
 		}
 		for a := j + 1; a < cols; a++ {
+			row := inv.RawRowView(a)
 			for b := j + 1; b < cols; b++ {
-				inv.Set(a, b, now.At(a, b)-now.At(a, j)*now.At(j, b)/d)
+				row[b] -= row[j] * now[b] / d
 			}
 		}
 	}

@@ -230,6 +230,28 @@ func (s *recorder) Round(q, x []float32, row, col int) {
 	}
 }
 
+// corner names the rows and columns of a matrix from col on.
+type corner struct {
+	h   *mat.SymDense
+	col int
+}
+
+// corners holds the *mat.Cholesky of each corner: tests refit the same one thousands of times.
+var corners sync.Map
+
+// factor returns the Cholesky factor of the corner, whose matrix must not change.
+func (c corner) factor() *mat.Cholesky {
+	if known, ok := corners.Load(c); ok {
+		return known.(*mat.Cholesky)
+	}
+	var chol mat.Cholesky
+	if !chol.Factorize(c.h.SliceSym(c.col, c.h.SymmetricDim())) {
+		panic("not positive definite")
+	}
+	corners.Store(c, &chol)
+	return &chol
+}
+
 // refit returns the least-squares refit: the values of the columns from col on that minimise Δ·H·Δᵀ
 // when the earlier columns have the values in done.
 func refit(h *mat.SymDense, w, done []float32, col int) []float64 {
@@ -241,17 +263,15 @@ func refit(h *mat.SymDense, w, done []float32, col int) []float64 {
 	if col == 0 {
 		return out
 	}
-	rest := h.SliceSym(col, len(w)).(*mat.SymDense)
 	rhs := mat.NewVecDense(n, nil)
 	for i := range n {
+		sum := 0.0
 		for j := range col {
-			rhs.SetVec(i, rhs.AtVec(i)-h.At(col+i, j)*(float64(done[j])-float64(w[j])))
+			sum -= h.At(col+i, j) * (float64(done[j]) - float64(w[j]))
 		}
+		rhs.SetVec(i, sum)
 	}
-	var chol mat.Cholesky
-	if !chol.Factorize(rest) {
-		panic("not positive definite")
-	}
+	chol := corner{h, col}.factor()
 	var delta mat.VecDense
 	if err := chol.SolveVecTo(&delta, rhs); err != nil {
 		panic(err)
