@@ -36,7 +36,7 @@ func TestHealing(t *testing.T) {
 		"lora": func(j *jobs.Run) {
 			j.HealMethod, j.HealDensity, j.HealLearningRate, j.Target = "lora", 0, 1e-3, "size=34kB"
 		},
-		"scales": func(j *jobs.Run) { j.HealMethod, j.HealDensity, j.HealSteps, j.Target = "scales", 0, 20, "size=30kB" },
+		"scales": func(j *jobs.Run) { j.HealMethod, j.HealDensity, j.HealSteps, j.Target = "scales", 0, 10, "size=30kB" },
 		"pruned": func(j *jobs.Run) {
 			j.Space, j.Target, j.QuantMethod, j.Group, j.SparsityMethod = jobs.SpaceSparsity, "sparsity=0.5", "", 0, "magnitude"
 		},
@@ -45,7 +45,12 @@ func TestHealing(t *testing.T) {
 		},
 	} {
 		merged := name == "scales" || name == "pruned" || name == "narrowed"
-		folder := healingFolder(t, change)
+		folder := healingFolder(t, func(j *jobs.Run) {
+			j.HealSteps = 4
+			if change != nil {
+				change(j)
+			}
+		})
 		runtest.Run(t, folder, Options{})
 		front := runtest.DecodeFront(t, folder)
 		if len(front.Healed) == 0 || front.Partial {

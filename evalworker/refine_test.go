@@ -2,6 +2,7 @@ package evalworker
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -12,9 +13,11 @@ import (
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/runtest"
+	"github.com/paretopress/paretopress/internal/builtin"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/modeltest"
+	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -42,13 +45,39 @@ func bestOf(t *testing.T, folder string) front.Model {
 	return best
 }
 
+// firstBlocks returns the folder of the builtin model cut off after n blocks, and a file with a text
+// that it knows. Its weights are still trained ones, and rounding takes time in proportion to them.
+func firstBlocks(t *testing.T, n int) (folder, text string) {
+	t.Helper()
+	dir := t.TempDir()
+	folder, text = filepath.Join(dir, "model"), filepath.Join(dir, "text")
+	runtest.WriteFile(t, text, builtin.Text(1, 1<<16))
+	ck, err := model.OpenAny(jobs.Builtin)
+	require.NoError(t, err)
+	defer func() { _ = ck.Close() }()
+	var drops []byte
+	for _, br := range ck.Config().Branches() {
+		if br.Block >= n {
+			drops = fmt.Appendf(drops, "%s: drop\n", br.Name)
+		}
+	}
+	in := ExportInput{Model: jobs.Builtin, Config: filepath.Join(dir, "drops.txt"), Format: FormatHuggingFace, Out: folder, Text: text, SeqLen: 32, MaxWindows: 2}
+	runtest.WriteFile(t, in.Config, drops)
+	w := NewWorkbench(Options{})
+	defer func() { _ = w.Close() }()
+	_, err = w.Export(t.Context(), in, quietly)
+	require.NoError(t, err)
+	return folder, text
+}
+
 // TestRefiningPays compares runs with and without refining on their held-out windows, which neither
 // the rounding nor the choice between its two forms has seen.
 func TestRefiningPays(t *testing.T) {
 	mixture := filepath.Join(t.TempDir(), "m.gguf")
 	runtest.WriteFile(t, mixture, modeltest.KnownMixture().Bytes())
+	short, text := firstBlocks(t, 2)
 	trained := func(j *jobs.Run) {
-		j.Model, j.Text, j.SeqLen, j.MaxWindows, j.CalibrationTokens = jobs.Builtin, "", 128, 48, 3072
+		j.Model, j.Text, j.SeqLen, j.MaxWindows, j.CalibrationTokens = short, text, 128, 48, 3072
 	}
 	for name, c := range map[string]struct {
 		change func(*jobs.Run)

@@ -3,6 +3,7 @@ package evalworker
 import (
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -23,6 +24,7 @@ import (
 
 func TestMain(m *testing.M) {
 	llamatest.Serve()
+	debug.SetGCPercent(400) // runs of tiny models leave much garbage in a small heap
 	os.Exit(m.Run())
 }
 
