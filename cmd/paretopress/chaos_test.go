@@ -30,9 +30,9 @@ func jobWith(flags ...string) []string {
 	return job
 }
 
-// lightJob is jobWith on a random model that has as many units as the builtin one and a fifteenth of
-// its weights. Its search has as many steps, which together still take a second: enough for a test
-// that acts as soon as it sees a file, but not for one that has to start a command first.
+// lightJob is jobWith on a random model that has as many units as the builtin one and a fifteenth
+// of its weights. Its search has as many steps, 15, and a command that a test starts to disturb it
+// needs the time of one or two of them.
 func lightJob(t *testing.T, flags ...string) []string {
 	t.Helper()
 	model := modeltest.FolderOf(t, modeltest.Model{Layers: 6, Hidden: 64, Heads: 4, KVHeads: 2, HeadDim: 16, FFN: 128})
@@ -206,7 +206,7 @@ func TestResumeAfterCancel(t *testing.T) {
 	server := serve(t, data, "0")
 	start(t, data, "worker")
 	out := filepath.Join(data, "run")
-	p := start(t, data, append([]string{"run", "--json", "--out", out}, jobWith("--max-windows", "48")...)...)
+	p := start(t, data, append([]string{"run", "--json", "--out", out}, lightJob(t, "--max-windows", "48")...)...)
 	p.waitFor(t, filepath.Join(out, "log", "000001.json"))
 	if c := start(t, data, "jobs", "cancel", out); c.end(t, 30*time.Second) != nil {
 		t.Fatal(c.err.String())
