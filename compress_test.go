@@ -177,7 +177,7 @@ func TestFromAnotherModule(t *testing.T) {
 		require.NoError(t, err, "%s", out)
 		return string(out)
 	}
-	// This compiles without linking, which takes ten seconds and which this test's binary has passed.
+	// This compiles only. Linking takes ten seconds, and the test binary has the same packages.
 	run("list", "-export")
 	packages := run("list", "-deps")
 	require.Contains(t, packages, "go.temporal.io/sdk/client")

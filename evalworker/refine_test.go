@@ -10,10 +10,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/runtest"
-	"github.com/paretopress/paretopress/internal/builtin"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/modeltest"
@@ -45,13 +45,15 @@ func bestOf(t *testing.T, folder string) front.Model {
 	return best
 }
 
-// firstBlocks returns the folder of the builtin model cut off after n blocks, and a file with a text
-// that it knows. Its weights are still trained ones, and rounding takes time in proportion to them.
+// firstBlocks returns the folder of the builtin model cut off after n blocks, and a file with its
+// text. The weights are still trained ones, and rounding takes time in proportion to them.
 func firstBlocks(t *testing.T, n int) (folder, text string) {
 	t.Helper()
 	dir := t.TempDir()
 	folder, text = filepath.Join(dir, "model"), filepath.Join(dir, "text")
-	runtest.WriteFile(t, text, builtin.Text(1, 1<<16))
+	source, err := corpus.Read("", "")
+	require.NoError(t, err)
+	runtest.WriteFile(t, text, source.Data[:64<<10])
 	ck, err := model.OpenAny(jobs.Builtin)
 	require.NoError(t, err)
 	defer func() { _ = ck.Close() }()
