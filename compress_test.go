@@ -155,7 +155,7 @@ func TestErrorsNameTheirSetting(t *testing.T) {
 	}
 }
 
-// TestFromAnotherModule compiles the program of the manual where no internal package can be named.
+// TestFromAnotherModule builds the program of the manual where no internal package can be named.
 func TestFromAnotherModule(t *testing.T) {
 	here, err := os.Getwd()
 	require.NoError(t, err)
@@ -177,8 +177,7 @@ func TestFromAnotherModule(t *testing.T) {
 		require.NoError(t, err, "%s", out)
 		return string(out)
 	}
-	// This compiles only. Linking takes ten seconds, and the test binary has the same packages.
-	run("list", "-export")
+	run("build", "-o", os.DevNull)
 	packages := run("list", "-deps")
 	require.Contains(t, packages, "go.temporal.io/sdk/client")
 	require.NotContains(t, packages, "go.temporal.io/server")
