@@ -3,6 +3,7 @@ package workflows
 import (
 	"fmt"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"go.temporal.io/sdk/workflow"
@@ -168,7 +169,7 @@ func frontTable(rows []payload.FrontRow) string {
 		b.WriteString(fmt.Sprintf("| %s | %.3f |", megabytes(r.Bytes), r.Bits))
 		for _, o := range objective.List() {
 			if r.Scored() {
-				fmt.Fprintf(&b, " %.4f", *r.Of(o))
+				b.WriteString(" " + strconv.FormatFloat(*r.Of(o), 'f', 4, 64))
 			}
 			b.WriteString(" |")
 		}
