@@ -327,13 +327,8 @@ func jobs(t testing.TB) []struct {
 			m = newSynthetic(c.kind, 6, 5, 0.3)
 		}
 		budget := int64(300)
-		switch {
-		case c.method == methodGuided && c.target == "" && c.kind == Joint: // a knapsack for each answer and step
-			budget = 900
-		case c.method == methodGuided:
+		if c.method == methodGuided {
 			budget = 1500
-		case c.method == methodLINAS: // a predictor is fitted in each generation
-			budget = 200
 		}
 		out = append(out, struct {
 			name   string
