@@ -92,7 +92,7 @@ func jobFlags(f *pflag.FlagSet, j *jobs.Run) {
 	f.StringSliceVar(&j.Objectives, "objectives", j.Objectives, "what the front trades off: bytes, macs (multiply-adds per token), prefill and decode (time per token, on --device or for --space drop and width), kl, nll, error (in --task), numbers of --fitness-command (default: bytes and the fitness)")
 	f.StringVar(&j.Fitness, "fitness", j.Fitness, "what an evolutionary search goes by: kl, nll (or perplexity), error (in half of the questions of --task), or a number that --fitness-command prints, with max: before it if higher is better (default kl)")
 	f.StringVar(&j.FitnessCommand, "fitness-command", j.FitnessCommand, "command that prints numbers of a candidate as JSON, such as './score.py {file} {part}', also with {config}, {model} and {bank}; or a name of --allow-command on the workers")
-	durationVar(f, &j.FitnessLimit, "fitness-limit", "time after which that command is killed and its candidate has failed (default 10m)")
+	durationVar(f, &j.FitnessLimit, "fitness-limit", "time after which that command is killed and its candidate has failed (default: 10m)")
 	f.StringVar(&j.SpeedCommand, "speed-command", j.SpeedCommand, "command that measures prefill and decode of the GGUF file {}, such as 'llama-bench -o json -m {}' (default: the evaluator's own speed)")
 	f.StringVar(&j.Schedule, "schedule", j.Schedule, "for evopress: published, the paper's algorithm and numbers, 26 to 184 million tokens; or scaled, a variant for small budgets with exchanges and merged candidates (default scaled)")
 	f.IntVar(&j.Generations, "generations", j.Generations, "for evopress, nsga2 and linas: generations at most (default: by --schedule, like the next four)")

@@ -53,7 +53,7 @@ func TestHomeInPaths(t *testing.T) {
 
 // TestPathFlags checks that ~ is known in every flag that takes a path, by the words of its usage.
 func TestPathFlags(t *testing.T) {
-	others := []string{"target", "size", "speed-command", "deployable", "format", "runtime", "write", "split", "card", "cache-keys", "cache-type", "sizes", "upload", "pattern", "context", "check", "no-check", "license-link", "fold", "refine"} // about files, but no paths
+	others := []string{"target", "size", "speed-command", "fitness-command", "name", "deployable", "format", "runtime", "write", "split", "card", "cache-keys", "cache-type", "sizes", "upload", "pattern", "context", "check", "no-check", "license-link", "fold", "refine"} // about files, but no paths
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {
 		c.Flags().VisitAll(func(f *pflag.Flag) {

@@ -122,7 +122,7 @@ func (j Run) validateFitness() error {
 	case !has && j.FitnessLimit != 0, j.FitnessLimit < 0:
 		return fault.Setting("fitness-limit", "it is the time that --fitness-command may take, more than 0")
 	case j.Fitness == objective.Error.Name && j.Task == "":
-		return fault.Setting("fitness", "accuracy and error need --task, or a --fitness-command that prints them")
+		return fault.Setting("fitness", "error needs --task; for an accuracy of your own, give --fitness-command")
 	case j.Fitness != "" && j.Method == MethodGuided:
 		return fault.Setting("method", "%s follows the gradients of the KL; --fitness %s needs %s, %s or %s", MethodGuided, j.Fitness, MethodEvoPress, MethodNSGA2, MethodLINAS)
 	case j.Measures() && (j.Schedule == SchedulePublished || len(j.Survivors)+len(j.StageTokens) > 0):

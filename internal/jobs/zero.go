@@ -12,6 +12,7 @@ var wants = map[string]string{
 	"budget":                       "at least 1 token",
 	"calibration-tokens":           "at least 1",
 	"density":                      "more than 0 and at most 1",
+	"fitness-limit":                "more than 0, such as 10m",
 	"generations":                  "at least 1",
 	"mutations":                    "at least 1",
 	"offspring":                    "at least 1",
