@@ -28,6 +28,17 @@ func give(from, path string) error {
 	return syncDir(filepath.Dir(path))
 }
 
+// rename gives a synced file or folder another name, in place of a file that has it.
+func rename(from, path string) error {
+	if err := step("rename", path); err != nil {
+		return err
+	}
+	if err := os.Rename(from, path); err != nil {
+		return err
+	}
+	return syncDir(filepath.Dir(path))
+}
+
 // Move renames a synced file or folder within a file system. If path exists the error is
 // fs.ErrExist, unless replace is set.
 func Move(from, path string, replace bool) error {
@@ -49,11 +60,5 @@ func Move(from, path string, replace bool) error {
 	if err != nil {
 		return err
 	}
-	if err := step("rename", path); err != nil {
-		return err
-	}
-	if err := os.Rename(from, path); err != nil {
-		return err
-	}
-	return syncDir(filepath.Dir(path))
+	return rename(from, path)
 }

@@ -50,14 +50,10 @@ func WriteFrom(path string, fill func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	if err = step("rename", path); err == nil {
-		err = os.Rename(tmp, path)
-	}
-	if err != nil {
+	if err = rename(tmp, path); err != nil {
 		os.Remove(tmp)
-		return err
 	}
-	return syncDir(filepath.Dir(path))
+	return err
 }
 
 // Finish syncs and closes f, a file in the folder of path, and renames it to path, replacing an
@@ -70,13 +66,7 @@ func Finish(f *os.File, path string) error {
 	if err = errors.Join(err, f.Close()); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	if err := step("rename", path); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	return syncDir(filepath.Dir(path))
+	return rename(f.Name(), path)
 }
 
 // Publish writes data to path for good: if the file exists with the same content it does nothing,

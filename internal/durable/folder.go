@@ -32,7 +32,7 @@ func Folder(path string, fill func(dir string) error) error {
 	if err = complete(tmp, path, fill); err != nil {
 		return errors.Join(err, os.RemoveAll(tmp))
 	}
-	return syncDir(parent)
+	return nil
 }
 
 // complete fills the folder tmp and renames it to path.
@@ -58,10 +58,7 @@ func complete(tmp, path string, fill func(dir string) error) error {
 	if err := vacant(path); err != nil { // a rename replaces an empty folder
 		return err
 	}
-	if err := step("rename", path); err != nil {
-		return err
-	}
-	return os.Rename(tmp, path)
+	return rename(tmp, path)
 }
 
 // vacant returns an error if path exists.
@@ -96,14 +93,7 @@ func CheckSpace(path string, bytes int64) error {
 	if err != nil {
 		return err
 	}
-	for {
-		if _, err := os.Stat(dir); err == nil || dir == filepath.Dir(dir) {
-			break
-		}
-		dir = filepath.Dir(dir)
-	}
-	free, ok := machine.FreeDisk(dir)
-	if ok && free < bytes {
+	if _, free, ok := machine.DiskOf(dir); ok && free < bytes {
 		return fmt.Errorf("%s: it takes %d bytes and the disk has %d free", path, bytes, free)
 	}
 	return nil
