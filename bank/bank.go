@@ -28,7 +28,6 @@ type Bank struct {
 // unit holds the mapped shards of a unit.
 type unit struct {
 	mu    sync.Mutex
-	path  string
 	shard *shard   // the newest version opened; nil: none
 	old   []*shard // earlier versions, whose weights may be in use
 }
@@ -86,7 +85,7 @@ const (
 // temporary files are leftovers. If the lock is taken or dir is read-only, sweep does nothing; the
 // next one to open the bank will do it.
 func sweep(dir string) {
-	unlock, err := tryLock(dir)
+	unlock, err := durable.TryLock(filepath.Join(dir, lockName))
 	if err != nil {
 		return
 	}
@@ -182,7 +181,7 @@ func (b *Bank) unit(name string) (*unit, error) {
 	}
 	u := b.units[name]
 	if u == nil {
-		u = &unit{path: b.path(name)}
+		u = &unit{}
 		b.units[name] = u
 	}
 	return u, nil
@@ -193,7 +192,7 @@ func (b *Bank) path(unit string) string { return filepath.Join(b.dir, unitsDir, 
 // refresh opens the current shard of a unit unless it is already open. u.shard stays nil if there
 // is none.
 func (b *Bank) refresh(u *unit, name string) error {
-	info, err := os.Stat(u.path)
+	info, err := os.Stat(b.path(name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -203,24 +202,15 @@ func (b *Bank) refresh(u *unit, name string) error {
 	if u.shard != nil && os.SameFile(info, u.shard.info) && info.ModTime().Equal(u.shard.info.ModTime()) && info.Size() == u.shard.length {
 		return nil
 	}
-	s, err := openShard(u.path, name, b.header.ID())
+	s, err := b.openShard(name)
 	if err != nil {
-		return b.explain(err)
+		return err
 	}
 	if u.shard != nil {
 		u.old = append(u.old, u.shard)
 	}
 	u.shard = s
 	return nil
-}
-
-// explain replaces the error about a shard of another bank by one that says how the banks differ.
-func (b *Bank) explain(err error) error {
-	var other *otherBank
-	if errors.As(err, &other) {
-		return b.header.match(other.path, other.header)
-	}
-	return err
 }
 
 // Close unmaps all weights.
@@ -232,7 +222,7 @@ func (b *Bank) Close() error {
 		u.mu.Lock()
 		for _, s := range append(u.old, u.shard) {
 			if s != nil {
-				errs = append(errs, s.close())
+				errs = append(errs, s.unmap())
 			}
 		}
 		u.old, u.shard = nil, nil

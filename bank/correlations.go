@@ -13,10 +13,11 @@ const CorrelationBits = 16
 // tokens can tell of a correlation.
 type correlations []float64 // √(32767/g_jj), or 0 where the input was always 0
 
-func correlationsOf(diagonal func(j int) float32, cols int) correlations {
-	c := make(correlations, cols)
+// correlations returns those of the sum, of which only the diagonal has to be known.
+func (in Inputs) correlations() correlations {
+	c := make(correlations, in.Cols)
 	for j := range c {
-		if d := diagonal(j); d > 0 {
+		if d := in.Sum[j*in.Cols+j]; d > 0 {
 			c[j] = math.Sqrt(math.MaxInt16 / float64(d))
 		}
 	}
@@ -40,7 +41,7 @@ func (c correlations) value(code int16, i, j int) float32 {
 // Round rounds a sum to what a bank stores with [CorrelationBits], so that levels have the same bits
 // whether it was stored between or not.
 func (in Inputs) Round() {
-	c := correlationsOf(func(j int) float32 { return in.Sum[j*in.Cols+j] }, in.Cols)
+	c := in.correlations()
 	in.upper(func(i, first int, row []float32) {
 		for k, x := range row {
 			row[k] = c.value(c.code(x, i, first+k), i, first+k)
@@ -77,7 +78,7 @@ func (in Inputs) appendCorrelations(data []byte) []byte {
 	for j := range n {
 		data = binary.LittleEndian.AppendUint32(data, math.Float32bits(in.Sum[j*n+j]))
 	}
-	c := correlationsOf(func(j int) float32 { return in.Sum[j*n+j] }, n)
+	c := in.correlations()
 	for i := range n {
 		for k, x := range in.Sum[i*n+i+1 : (i+1)*n] {
 			data = binary.LittleEndian.AppendUint16(data, uint16(c.code(x, i, i+1+k)))
@@ -93,7 +94,7 @@ func (in Inputs) readCorrelations(data []byte) []byte {
 		in.Sum[j*n+j] = math.Float32frombits(binary.LittleEndian.Uint32(data[4*j:]))
 	}
 	data = data[4*n:]
-	c := correlationsOf(func(j int) float32 { return in.Sum[j*n+j] }, n)
+	c := in.correlations()
 	in.upper(func(i, first int, row []float32) {
 		at := data[2*(i*(2*n-i-1)/2+first-i-1):]
 		for k := range row {

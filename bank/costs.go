@@ -2,16 +2,15 @@ package bank
 
 import (
 	"encoding/base64"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/packed"
 )
 
 // Cost is what a level does to the loss on a part of a text. Package search makes tables of costs
@@ -39,11 +38,7 @@ type storedCost struct {
 func (b *Bank) PutCosts(text, unit string, costs map[string]Cost) error {
 	all := make(map[string]storedCost, len(costs))
 	for level, c := range costs {
-		data := make([]byte, 0, 4*len(c.Segments))
-		for _, x := range c.Segments {
-			data = binary.LittleEndian.AppendUint32(data, math.Float32bits(x))
-		}
-		all[level] = storedCost{base64.StdEncoding.EncodeToString(data), c.Error, c.KL}
+		all[level] = storedCost{base64.StdEncoding.EncodeToString(appendFloats(nil, c.Segments)), c.Error, c.KL}
 	}
 	added, err := b.addCosts(text, unit, all)
 	if err == nil {
@@ -103,9 +98,7 @@ func (b *Bank) Costs(text, unit string) (map[string]Cost, error) {
 			continue // damaged
 		}
 		segments := make([]float32, len(data)/4)
-		for i := range segments {
-			segments[i] = math.Float32frombits(binary.LittleEndian.Uint32(data[4*i:]))
-		}
+		packed.F32.Decode(segments, data)
 		costs[level] = Cost{segments, c.Error, c.KL}
 	}
 	return costs, nil

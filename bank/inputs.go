@@ -18,6 +18,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/machine"
+	"github.com/paretopress/paretopress/internal/packed"
 )
 
 // Inputs are the statistics of the input that some modules share, from which levels are built: the
@@ -65,9 +66,15 @@ func (in Inputs) appendSum(data []byte, sum []float32) []byte {
 		return in.appendCorrelations(data)
 	}
 	for i := range in.Cols {
-		for _, x := range sum[i*in.Cols+i : (i+1)*in.Cols] {
-			data = binary.LittleEndian.AppendUint32(data, math.Float32bits(x))
-		}
+		data = appendFloats(data, sum[i*in.Cols+i:(i+1)*in.Cols])
+	}
+	return data
+}
+
+// appendFloats appends little-endian float32 numbers.
+func appendFloats(data []byte, numbers []float32) []byte {
+	for _, x := range numbers {
+		data = binary.LittleEndian.AppendUint32(data, math.Float32bits(x))
 	}
 	return data
 }
@@ -107,9 +114,7 @@ func (b *Bank) PutInputs(block int, all []Inputs) error {
 	for _, in := range all {
 		data = slices.Grow(data, int(in.Bytes()))
 		for e := range in.Experts {
-			for _, x := range in.ByExpert[e] {
-				data = binary.LittleEndian.AppendUint32(data, math.Float32bits(x))
-			}
+			data = appendFloats(data, in.ByExpert[e])
 			if in.HasOwn {
 				data = in.appendSum(data, in.Own[e])
 			}
@@ -122,9 +127,6 @@ func (b *Bank) PutInputs(block int, all []Inputs) error {
 	head, err := json.Marshal(storedInputs{version, b.header.ID(), hex.EncodeToString(sum[:]), all})
 	if err != nil {
 		return err
-	}
-	if err := os.MkdirAll(filepath.Join(b.dir, inputsDir), 0o755); err != nil {
-		return fmt.Errorf("bank: %w", err)
 	}
 	err = durable.WriteFrom(b.inputsPath(block), func(w io.Writer) error {
 		if _, err := w.Write(append(head, '\n')); err != nil {
@@ -197,9 +199,8 @@ func (b *Bank) parseInputs(path string, data []byte) ([]Inputs, error) {
 		}
 		for range in.Experts {
 			sums := make([]float32, n)
-			for j := range sums {
-				sums[j], data = math.Float32frombits(binary.LittleEndian.Uint32(data)), data[4:]
-			}
+			packed.F32.Decode(sums, data)
+			data = data[4*n:]
 			if in.ByExpert = append(in.ByExpert, sums); in.HasOwn {
 				sums, data = in.readSum(data)
 				in.Own = append(in.Own, sums)

@@ -22,7 +22,7 @@ type Unit struct {
 // other units.
 func (b *Bank) List() ([]Unit, error) {
 	var units []Unit
-	err := b.eachShard(func(s *shard) error {
+	err := b.eachShard(context.Background(), func(s *shard, _ int64) []error {
 		units = append(units, Unit{s.Unit, s.Rows, s.Cols, s.Levels})
 		return nil
 	})
@@ -36,49 +36,37 @@ func (b *Bank) Verify(ctx context.Context, progress func(done, total int64)) err
 	if _, err := readManifest(b.dir); err != nil {
 		return err
 	}
+	done := int64(0)
+	return b.eachShard(ctx, func(s *shard, total int64) (errs []error) {
+		for i := range s.Levels {
+			_, err := s.weights(&s.Levels[i])
+			errs = append(errs, err)
+		}
+		if done += s.length; progress != nil {
+			progress(done, total)
+		}
+		return errs
+	})
+}
+
+// eachShard calls f with each shard in the order of unit names, and with the size of all shards. It
+// joins the errors.
+func (b *Bank) eachShard(ctx context.Context, f func(s *shard, total int64) []error) error {
 	names, total, err := b.shards()
 	if err != nil {
 		return err
 	}
 	var errs []error
-	done := int64(0)
 	for _, name := range names {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		s, err := openShard(b.path(name), name, b.header.ID())
-		if err != nil {
-			errs = append(errs, b.explain(err))
-			continue
+		s, err := b.openShard(name)
+		if err == nil {
+			errs = append(errs, f(s, total)...)
+			err = s.unmap()
 		}
-		for i := range s.Levels {
-			if _, err := s.weights(&s.Levels[i]); err != nil {
-				errs = append(errs, err)
-			}
-		}
-		done += s.length
-		errs = append(errs, s.close())
-		if progress != nil {
-			progress(done, total)
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// eachShard calls f with each shard in the order of unit names, and joins the errors.
-func (b *Bank) eachShard(f func(*shard) error) error {
-	names, _, err := b.shards()
-	if err != nil {
-		return err
-	}
-	var errs []error
-	for _, name := range names {
-		s, err := openShard(b.path(name), name, b.header.ID())
-		if err != nil {
-			errs = append(errs, b.explain(err))
-			continue
-		}
-		errs = append(errs, f(s), s.close())
+		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }

@@ -2,6 +2,7 @@ package bank
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -112,15 +113,7 @@ func (h Header) match(dir string, want Header) error {
 }
 
 // short abbreviates a digest for messages.
-func short(digest string) string {
-	if len(digest) > 12 {
-		return digest[:12]
-	}
-	if digest == "" {
-		return "none"
-	}
-	return digest
-}
+func short(digest string) string { return cmp.Or(digest[:min(len(digest), 12)], "none") }
 
 // publish writes the manifest of a new bank. It is no error if another process has just written it.
 func (h Header) publish(dir string) error {

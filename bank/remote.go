@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/packed"
@@ -39,9 +40,9 @@ type Remote interface {
 // exchange is the state of a bank that has a [Remote].
 type exchange struct {
 	Remote
-	whole   bool // the remote is to have all levels of the bank
+	whole   bool        // the remote is to have all levels of the bank
+	behind  atomic.Bool // it may lack some of them
 	mu      sync.Mutex
-	behind  bool // it may lack some of them
 	listed  bool
 	has     map[string]bool                             // levels and inputs, by name
 	read    map[string]bool                             // objects with costs that the bank has
@@ -53,7 +54,8 @@ type exchange struct {
 // Exchange lets a bank take what it lacks from r and give r what it gets. With whole, [Bank.Flush]
 // also gives r what the bank had before. It must be called before other goroutines use the bank.
 func (b *Bank) Exchange(r Remote, whole bool) {
-	b.remote = &exchange{Remote: r, whole: whole, behind: whole, has: map[string]bool{}, read: map[string]bool{}, given: map[string]bool{}, asked: map[string]bool{}, pending: map[string]map[string]map[string]storedCost{}}
+	b.remote = &exchange{Remote: r, whole: whole, has: map[string]bool{}, read: map[string]bool{}, given: map[string]bool{}, asked: map[string]bool{}, pending: map[string]map[string]map[string]storedCost{}}
+	b.remote.behind.Store(whole)
 }
 
 // Look lets the bank notice what others have given to its [Remote] since it last looked.
@@ -214,16 +216,13 @@ func (b *Bank) fetchInputs(block int) error {
 		if _, err := b.parseInputs("the shared copy of the inputs of a block", data); err != nil {
 			return err
 		}
-		if err := os.MkdirAll(filepath.Join(b.dir, inputsDir), 0o755); err != nil {
-			return err
-		}
 		return durable.Write(b.inputsPath(block), data)
 	})
 }
 
 // owe remembers costs to be sent by [Bank.Flush].
 func (x *exchange) owe(text, unit string, costs map[string]storedCost) {
-	if x == nil || len(costs) == 0 {
+	if x == nil {
 		return
 	}
 	x.mu.Lock()
@@ -253,15 +252,9 @@ func (b *Bank) Flush() error {
 	if x == nil {
 		return nil
 	}
-	x.mu.Lock()
-	behind := x.behind
-	x.behind = false
-	x.mu.Unlock()
-	if behind {
+	if x.behind.Swap(false) {
 		if err := b.OfferAll(); err != nil {
-			x.mu.Lock()
-			defer x.mu.Unlock()
-			x.behind = true
+			x.behind.Store(true)
 			return err
 		}
 	}

@@ -62,34 +62,25 @@ type result struct {
 	err     error
 }
 
-// otherBank is the error for a valid shard that belongs to a bank with another header.
-type otherBank struct {
-	path   string
-	header Header
-}
-
-func (e *otherBank) Error() string { return e.path + " belongs to another bank" }
-
 // openShard maps the shard of a unit and checks its header.
-func openShard(path, unit, id string) (*shard, error) {
+func (b *Bank) openShard(unit string) (*shard, error) {
+	path := b.path(unit)
 	data, info, unmap, err := mapFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("bank: %w", err)
 	}
 	s, err := parseShard(path, data)
 	if err == nil {
-		s.info, s.unmap = info, unmap
-		switch {
-		case s.Header.ID() != id:
-			err = &otherBank{path, s.Header}
-		case s.Unit != unit:
-			err = corrupt(path, "it holds the unit %s", s.Unit)
-		}
+		err = b.header.match(path, s.Header)
+	}
+	if err == nil && s.Unit != unit {
+		err = corrupt(path, "it holds the unit %s", s.Unit)
 	}
 	if err != nil {
 		unmap()
 		return nil, err
 	}
+	s.info, s.unmap = info, unmap
 	return s, nil
 }
 
@@ -113,7 +104,7 @@ func parseShard(path string, data []byte) (*shard, error) {
 	if err != nil {
 		return nil, corrupt(path, "%v", err)
 	}
-	s := &shard{path: path, parts: map[string][]packed.Part{}, cache: map[string]result{}, unmap: func() error { return nil }, length: int64(len(data))}
+	s := &shard{path: path, parts: map[string][]packed.Part{}, cache: map[string]result{}, length: int64(len(data))}
 	if err := json.Unmarshal([]byte(metadata["shard"]), &s.description); err != nil {
 		return nil, corrupt(path, "description: %v", err)
 	}
@@ -201,8 +192,6 @@ func (s *shard) unpack(l *StoredLevel) (packed.Matrix, error) {
 	}
 	return w, nil
 }
-
-func (s *shard) close() error { return s.unmap() }
 
 // digest returns the digest of a packed matrix: form, shape and parts.
 func digest(w packed.Matrix) string {

@@ -30,9 +30,7 @@ func (b *Bank) Put(unit string, levels []Entry) error {
 	}
 	err := b.share(unit, levels)
 	if err != nil {
-		b.remote.mu.Lock()
-		defer b.remote.mu.Unlock()
-		b.remote.behind = b.remote.whole
+		b.remote.behind.Store(b.remote.whole)
 	}
 	return err
 }
@@ -55,14 +53,14 @@ func (b *Bank) put(unit string, levels []Entry) error {
 	path := b.path(unit)
 	d := description{Version: version, Header: b.header, Unit: unit}
 	have := map[string]packed.Matrix{}
-	old, err := openShard(path, unit, b.header.ID())
+	old, err := b.openShard(unit)
 	switch {
 	case err == nil:
-		defer old.close()
+		defer func() { _ = old.unmap() }() // mapped for reading only
 		d.keep(old, have)
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, ErrCorrupt): // nothing to keep
 	default:
-		return b.explain(err)
+		return err
 	}
 	changed := false
 	for _, e := range levels {
