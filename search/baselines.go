@@ -61,10 +61,7 @@ func (s *Space) alike(c Candidate) goal {
 		sets = s.groups()
 	}
 	for _, units := range sets {
-		var have int64
-		for _, u := range units {
-			have += s.amount(g.m, c, u)
-		}
+		have := s.totalOf(g.m, c, units)
 		s.share(g.m, units, float64(have), g.ideal)
 		g.sets = append(g.sets, bound{units: units, aim: have, limit: have})
 	}
@@ -194,10 +191,13 @@ func spaced(units []int, n int) []int {
 }
 
 // units returns the indices of all units.
-func (s *Space) units() []int {
-	all := make([]int, len(s.Units))
-	for u := range all {
-		all[u] = u
+func (s *Space) units() []int { return indices(len(s.Units)) }
+
+// indices returns the numbers from 0 to n-1.
+func indices(n int) []int {
+	all := make([]int, n)
+	for i := range all {
+		all[i] = i
 	}
 	return all
 }

@@ -82,6 +82,7 @@ func (c Candidate) Equal(d Candidate) bool { return slices.Equal(c, d) }
 // Distance returns the number of units in which c and d differ.
 func (c Candidate) Distance(d Candidate) int {
 	n := 0
+	d = d[:len(c)] // which spares the predictor a check of bounds for each unit
 	for u := range c {
 		if c[u] != d[u] {
 			n++
@@ -98,6 +99,16 @@ func (s *Space) Check(c Candidate) error {
 	for i, l := range c {
 		if l < 0 || l >= len(s.Units[i].Levels) {
 			return fmt.Errorf("search: a candidate takes level %d of unit %s, which has %d", l, s.Units[i].Name, len(s.Units[i].Levels))
+		}
+	}
+	return nil
+}
+
+// checkAll returns the error of [Space.Check] for the first candidate that has one.
+func (s *Space) checkAll(list []Candidate) error {
+	for _, c := range list {
+		if err := s.Check(c); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -151,10 +162,7 @@ func (s *Space) Config(c Candidate) [][2]string {
 func (s *Space) WriteConfig(w io.Writer, c Candidate) error {
 	var b strings.Builder
 	for _, l := range s.Config(c) {
-		b.WriteString(l[0])
-		b.WriteString(": ")
-		b.WriteString(l[1])
-		b.WriteByte('\n')
+		fmt.Fprintf(&b, "%s: %s\n", l[0], l[1])
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -171,9 +179,6 @@ func (s *Space) Phenotype(c Candidate) string {
 		}
 	}
 	slices.Sort(lines)
-	h := sha256.New()
-	for _, l := range lines {
-		io.WriteString(h, l)
-	}
-	return hex.EncodeToString(h.Sum(nil))
+	sum := sha256.Sum256([]byte(strings.Join(lines, "")))
+	return hex.EncodeToString(sum[:])
 }

@@ -20,10 +20,8 @@ func Distinct(n, fixed int, covers func(i, j int) bool) []int {
 			over[i][j] = i != j && covers(i, j)
 		}
 	}
-	var stay, left []int
-	for i := range n {
-		left = append(left, i)
-	}
+	var stay []int
+	left := indices(n)
 	for len(left) > 0 {
 		next := left[0]
 		if next >= fixed {

@@ -86,11 +86,7 @@ func (s *Space) goalFrom(t Target, c Candidate) (goal, error) {
 	}
 	var dropped, former []int
 	for _, units := range s.groups() {
-		n := 0
-		for _, u := range units {
-			n -= int(s.amount(byCost, c, u))
-		}
-		dropped = append(dropped, n)
+		dropped = append(dropped, -int(s.totalOf(byCost, c, units)))
 		former = append(former, int(math.Floor(float64(t.Value*float64(len(units)))+0.5)))
 	}
 	for _, g := range goals {

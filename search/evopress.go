@@ -76,20 +76,13 @@ func newEvoPress(job Job, schedule Schedule, targets []Target, turn int) (*evoPr
 // prepare sets the fields that are not part of the state.
 func (e *evoPress) prepare() (err error) {
 	e.moves = newMover(e.space, e.Schedule.Flips, e.Schedule.Exchange)
-	e.goals, err = e.space.goals(e.Rungs)
-	return err
-}
-
-// goals returns the goals for the targets of some rungs.
-func (s *Space) goals(rungs []rung) ([]goal, error) {
-	goals := make([]goal, len(rungs))
-	for i, r := range rungs {
-		var err error
-		if goals[i], err = s.goalFrom(r.Target, r.Parent); err != nil {
-			return nil, err
+	e.goals = make([]goal, len(e.Rungs))
+	for i, r := range e.Rungs {
+		if e.goals[i], err = e.space.goalFrom(r.Target, r.Parent); err != nil {
+			return err
 		}
 	}
-	return goals, nil
+	return nil
 }
 
 // Ask implements [Optimizer].
@@ -346,10 +339,8 @@ func restoreEvoPress(space *Space, state []byte) (Optimizer, error) {
 	if (e.Stage == initialStage) != (e.Rungs[e.On].Parent == nil) {
 		return nil, fmt.Errorf("search: state is at stage %d and its parent does not fit that", e.Stage)
 	}
-	if e.Round != nil {
-		if err := e.Round.check(space, e.Windows); err != nil {
-			return nil, err
-		}
+	if err := e.Round.check(space, e.Windows); err != nil {
+		return nil, err
 	}
 	cands := slices.Concat(e.Pool, e.First)
 	for i, r := range e.Rungs {
@@ -359,10 +350,8 @@ func restoreEvoPress(space *Space, state []byte) (Optimizer, error) {
 			return nil, fmt.Errorf("search: state is at target %d and has no solution at target %d", e.On, i)
 		}
 	}
-	for _, c := range cands {
-		if err := space.Check(c); err != nil {
-			return nil, err
-		}
+	if err := space.checkAll(cands); err != nil {
+		return nil, err
 	}
 	return e, e.prepare()
 }

@@ -49,10 +49,7 @@ func (s *Space) floor(g goal) Candidate {
 // steps first, and for equal steps the unit farthest below its share first.
 func (s *Space) fit(g goal, c Candidate, order func(units []int) []int) {
 	for _, set := range g.sets {
-		var have int64
-		for _, u := range set.units {
-			have += s.amount(g.m, c, u)
-		}
+		have := s.totalOf(g.m, c, set.units)
 		for have > set.limit {
 			lowered := false
 			for _, u := range order(set.units) {
@@ -102,10 +99,7 @@ func (s *Space) dropEvenly(m measure, units []int, limit int64, c Candidate) {
 // that are lower in c than in before.
 func (s *Space) topUp(g goal, c, before Candidate, rng *rand.Rand) {
 	for _, set := range g.sets {
-		room := set.aim
-		for _, u := range set.units {
-			room -= s.amount(g.m, c, u)
-		}
+		room := set.aim - s.totalOf(g.m, c, set.units)
 		for raised := true; raised; {
 			raised = false
 			for _, i := range rng.Perm(len(set.units)) {
@@ -127,16 +121,7 @@ func (s *Space) excess(g goal, c Candidate, u int) float64 {
 
 // meets reports whether c is within every limit of the goal.
 func (s *Space) meets(g goal, c Candidate) bool {
-	for _, set := range g.sets {
-		var have int64
-		for _, u := range set.units {
-			have += s.amount(g.m, c, u)
-		}
-		if have > set.limit {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(g.sets, func(set bound) bool { return s.totalOf(g.m, c, set.units) > set.limit })
 }
 
 // amount returns the measure of unit u at its level in c, 0 if the unit does not count.

@@ -85,10 +85,7 @@ func merge(parent Candidate, cands []Candidate, moves *mover, rng *rand.Rand) Ca
 // survivors returns the keep best candidates of a stage, best first. If scores are equal, the
 // earlier trial wins. Failed trials come last, in the order of their ids.
 func survivors(r *round, keep int, rng *rand.Rand) []Candidate {
-	order := make([]int, len(r.Candidates))
-	for i := range order {
-		order[i] = i
-	}
+	order := indices(len(r.Candidates))
 	slices.SortFunc(order, func(a, b int) int {
 		x, y := r.Results[a], r.Results[b]
 		if x.Failed != y.Failed {

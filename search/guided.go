@@ -330,13 +330,7 @@ func (g *guided) Tell(results []Result) error {
 	g.Round = nil
 	g.Tokens += round.tokens(g.SeqLen)
 	for i := range g.Rungs {
-		var cands []Candidate
-		var scores []*Result
-		for k, of := range g.Of {
-			if of == i {
-				cands, scores = append(cands, round.Candidates[k]), append(scores, round.Results[k])
-			}
-		}
+		cands, scores := g.trialsOf(round, i)
 		if len(cands) == 0 {
 			continue
 		}
@@ -357,9 +351,8 @@ func (g *guided) Tell(results []Result) error {
 	switch g.Phase {
 	case phaseSlope:
 		g.correct()
-		g.Phase = phaseCompare
-		if !slices.ContainsFunc(g.Rungs, func(r guidedRung) bool { return len(r.Proposals) > 0 }) {
-			g.Phase = phaseSlope
+		if slices.ContainsFunc(g.Rungs, func(r guidedRung) bool { return len(r.Proposals) > 0 }) {
+			g.Phase = phaseCompare
 		}
 	case phaseCompare:
 		g.Generation++
@@ -368,6 +361,16 @@ func (g *guided) Tell(results []Result) error {
 		g.Phase = phaseSlope
 	}
 	return nil
+}
+
+// trialsOf returns the candidates of a round that are for a rung, and their results so far.
+func (g *guided) trialsOf(round *round, rung int) (cands []Candidate, scores []*Result) {
+	for k, of := range g.Of {
+		if of == rung {
+			cands, scores = append(cands, round.Candidates[k]), append(scores, round.Results[k])
+		}
+	}
+	return cands, scores
 }
 
 // shaped reports whether a slope has finite numbers for each unit, as many as numbers says for its
@@ -638,13 +641,11 @@ func restoreGuided(space *Space, table *Table, state []byte) (Optimizer, error) 
 			return nil, err
 		}
 	}
-	if g.Round != nil {
-		if err := g.Round.check(space, g.Windows); err != nil {
-			return nil, err
-		}
-		if len(g.Of) != len(g.Round.Candidates) || slices.Min(g.Of) < 0 || slices.Max(g.Of) >= len(g.Rungs) {
-			return nil, fmt.Errorf("search: state does not say which target each candidate is for")
-		}
+	if err := g.Round.check(space, g.Windows); err != nil {
+		return nil, err
+	}
+	if g.Round != nil && (len(g.Of) != len(g.Round.Candidates) || slices.Min(g.Of) < 0 || slices.Max(g.Of) >= len(g.Rungs)) {
+		return nil, fmt.Errorf("search: state does not say which target each candidate is for")
 	}
 	for _, r := range g.Rungs {
 		if err := g.checkRung(r); err != nil {
@@ -667,16 +668,13 @@ func (g *guided) checkRound() error {
 		return bad
 	}
 	for i, r := range g.Rungs {
-		var got, want []Candidate
-		for k, of := range g.Of {
-			if of != i {
-				continue
-			}
-			got = append(got, g.Round.Candidates[k])
-			if res := g.Round.Results[k]; g.Round.Slope && res != nil && res.ok() && !g.shaped(res.Slope, g.slopes.given) {
+		got, scores := g.trialsOf(g.Round, i)
+		for _, res := range scores {
+			if g.Round.Slope && res != nil && res.ok() && !g.shaped(res.Slope, g.slopes.given) {
 				return bad
 			}
 		}
+		var want []Candidate
 		switch g.Phase {
 		case phaseSlope:
 			want, _ = g.aroundParent(r)
@@ -706,10 +704,8 @@ func (g *guided) checkRung(r guidedRung) error {
 			all = append(all, c)
 		}
 	}
-	for _, c := range all {
-		if err := g.space.Check(c); err != nil {
-			return err
-		}
+	if err := g.space.checkAll(all); err != nil {
+		return err
 	}
 	if r.Slope == nil && slices.ContainsFunc(r.Proposals, func(c Candidate) bool { return !c.Equal(r.Corrected) }) {
 		return fmt.Errorf("search: state of target %s has no slope to its proposals", r.Target)

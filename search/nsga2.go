@@ -110,23 +110,20 @@ func (n *nsga2) Ask(budget int64) []Trial {
 			n.ended = fmt.Sprintf("all %d generations are done", n.Generations)
 			return nil
 		}
-		next := n.First
-		if next == nil {
-			before := *n.RNG.pcg
-			if n.Method == methodLINAS {
-				next, n.Estimates = n.predicted()
-			} else {
-				next = n.offspring()
-			}
-			if len(next) == 0 {
-				n.ended = endedNothing
-				return nil
-			}
-			if n.cost(next) > budget-n.Tokens {
-				*n.RNG.pcg = before // so that a larger budget gives the same children
-				return nil
-			}
-		} else if n.cost(next) > budget-n.Tokens {
+		next, before := n.First, *n.RNG.pcg
+		switch {
+		case next != nil:
+		case n.Method == methodLINAS:
+			next, n.Estimates = n.predicted()
+		default:
+			next = n.offspring()
+		}
+		if len(next) == 0 {
+			n.ended = endedNothing
+			return nil
+		}
+		if n.cost(next) > budget-n.Tokens {
+			*n.RNG.pcg = before // so that a larger budget gives the same children
 			return nil
 		}
 		n.Round, n.First = newRound(n.NextID, n.Minibatch, next), nil
@@ -219,10 +216,7 @@ func (n *nsga2) rank(all []individual) []int {
 	for i, x := range all {
 		points[i] = []float64{float64(n.space.Bytes(x.Candidate)), x.Loss}
 	}
-	left := make([]int, len(all))
-	for i := range left {
-		left[i] = i
-	}
+	left := indices(len(all))
 	var out []int
 	for len(left) > 0 {
 		var front, rest []int
@@ -274,10 +268,7 @@ func (n *nsga2) Progress() Progress {
 			front, points = append(front, x), append(points, []float64{size(x), x.Loss})
 		}
 	}
-	picked := make([]int, len(front))
-	for i := range picked {
-		picked[i] = i
-	}
+	picked := indices(len(front))
 	if len(front) > frontTargets {
 		picked = spread(points, frontTargets)
 	}
@@ -311,19 +302,12 @@ func restoreNSGA2(space *Space, state []byte) (Optimizer, error) {
 	if err := checkWindows(n.Minibatch, n.Windows); err != nil {
 		return nil, err
 	}
-	if n.Round != nil {
-		if err := n.Round.check(space, n.Windows); err != nil {
-			return nil, err
-		}
+	if err := n.Round.check(space, n.Windows); err != nil {
+		return nil, err
 	}
 	cands := slices.Concat(n.First, n.Picks)
 	for _, x := range slices.Concat(n.Population, n.Scored) {
 		cands = append(cands, x.Candidate)
 	}
-	for _, c := range cands {
-		if err := space.Check(c); err != nil {
-			return nil, err
-		}
-	}
-	return n, nil
+	return n, space.checkAll(cands)
 }

@@ -117,16 +117,7 @@ func kernelOf(units int, decay float64) []float64 {
 }
 
 // equalUnits returns the number of units that have the same level in two candidates.
-func equalUnits(a, b Candidate) int {
-	n := 0
-	b = b[:len(a)]
-	for u, l := range a {
-		if l == b[u] {
-			n++
-		}
-	}
-	return n
-}
+func equalUnits(a, b Candidate) int { return len(a) - a.Distance(b) }
 
 // predict returns the estimate for a candidate. It is rounded to float32, so that it does not depend
 // on the order in which a machine adds.

@@ -125,10 +125,8 @@ func restoreRandom(space *Space, state []byte) (Optimizer, error) {
 	if err := checkWindows(r.Minibatch, r.Windows); err != nil {
 		return nil, err
 	}
-	if r.Round != nil {
-		if err := r.Round.check(space, r.Windows); err != nil {
-			return nil, err
-		}
+	if err := r.Round.check(space, r.Windows); err != nil {
+		return nil, err
 	}
 	for _, at := range r.Rungs {
 		if at.Parent != nil {

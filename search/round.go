@@ -1,6 +1,9 @@
 package search
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // round is a stage that is being scored: its trials and the results told so far.
 type round struct {
@@ -52,12 +55,7 @@ func (r *round) tell(results []Result) (complete bool, err error) {
 		}
 		r.Results[res.ID-r.First] = &res
 	}
-	for _, res := range r.Results {
-		if res == nil {
-			return false, nil
-		}
-	}
-	return true, nil
+	return !slices.Contains(r.Results, nil), nil
 }
 
 // slopeCost is the price of a slope relative to a score: a backward pass counts as two forward
@@ -73,28 +71,26 @@ func (r *round) tokens(seqLen int) int64 {
 	return n
 }
 
-// check validates a round that was read from a state.
+// check validates a round that was read from a state, which may have none.
 func (r *round) check(s *Space, windows int) error {
+	if r == nil {
+		return nil
+	}
 	if len(r.Results) != len(r.Candidates) || len(r.Candidates) == 0 || r.First < 0 {
 		return fmt.Errorf("search: state has a stage of %d candidates from %d on with %d results", len(r.Candidates), r.First, len(r.Results))
 	}
-	for _, c := range r.Candidates {
-		if err := s.Check(c); err != nil {
-			return err
-		}
+	if err := s.checkAll(r.Candidates); err != nil {
+		return err
 	}
 	if err := checkWindows(r.Windows, windows); err != nil {
 		return err
 	}
-	open := 0
 	for i, res := range r.Results {
-		if res == nil {
-			open++
-		} else if res.ID != r.First+i || !res.Failed && !res.ok() {
+		if res != nil && (res.ID != r.First+i || !res.Failed && !res.ok()) {
 			return fmt.Errorf("search: state has result %d for trial %d", res.ID, r.First+i)
 		}
 	}
-	if open == 0 {
+	if !slices.Contains(r.Results, nil) {
 		return fmt.Errorf("search: state has a stage that is complete but not decided")
 	}
 	return nil

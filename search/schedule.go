@@ -103,13 +103,11 @@ func (s Schedule) cost() int64 {
 
 // clamp returns the schedule with at most the given number of windows in each stage.
 func (s Schedule) clamp(windows int) Schedule {
-	s.Merge = slices.Clone(s.Merge)
+	s.Merge, s.Stages = slices.Clone(s.Merge), slices.Clone(s.Stages)
 	s.Initial.Windows = min(s.Initial.Windows, windows)
-	stages := make([]Stage, len(s.Stages))
 	for i, st := range s.Stages {
-		stages[i] = Stage{Keep: st.Keep, Windows: min(st.Windows, windows)}
+		s.Stages[i].Windows = min(st.Windows, windows)
 	}
-	s.Stages = stages
 	return s
 }
 

@@ -37,7 +37,7 @@ func slopesOf(s *Space, t *Table) slopes {
 	return byGradient{t}
 }
 
-// byGradient takes slopes from the gradient at the parent.
+// byGradient takes slopes from the gradient at the parent, and moves them as the table does.
 type byGradient struct{ *Table }
 
 func (g byGradient) ask(Candidate) ([]Candidate, int)               { return nil, 4 }
@@ -50,10 +50,6 @@ func (g byGradient) variations() int                                { return 0 }
 
 func (g byGradient) curvature(parent Candidate, _ [][]float64) [][]float64 {
 	return g.Table.curvature(parent)
-}
-
-func (g byGradient) move(slope [][]float64, c, next Candidate, factor float64) [][]float64 {
-	return g.Table.move(slope, c, next, factor)
 }
 
 // byErrors takes slopes from the gradient at the parent without the weights of other levels. The

@@ -240,10 +240,13 @@ func (s *Space) Params() int64 {
 
 // Digest returns 16 hexadecimal digits of the SHA-256 of the space's JSON. An optimiser's state
 // includes it, so that the state cannot be restored on another space.
-func (s *Space) Digest() string {
-	data, err := json.Marshal(s)
+func (s *Space) Digest() string { return digestOf(s) }
+
+// digestOf returns the digest of a space or a table.
+func digestOf(v any) string {
+	data, err := json.Marshal(v)
 	if err != nil {
-		panic("search: a space of strings and integers did not marshal: " + err.Error())
+		panic("search: strings and finite numbers did not marshal: " + err.Error())
 	}
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:8])

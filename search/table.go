@@ -1,9 +1,6 @@
 package search
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
@@ -66,14 +63,13 @@ func (t *Table) Add(changes [][]float32, errors []float64, perWindow, prediction
 // that each of its levels causes alone. The estimates of others have no such levels: there they
 // cost more than any others.
 func (t *Table) AddMeasured(kl []float64) {
-	products, others := make([]float64, len(kl)*len(kl)), make([]float64, len(kl))
+	others := make([]float64, len(kl))
 	for i, x := range kl {
-		products[i*len(kl)+i] = 2 * x
 		if x > 0 {
 			others[i] = prohibitive
 		}
 	}
-	t.Products, t.Squares, t.Errors = append(t.Products, products), append(t.Squares, others), append(t.Errors, slices.Clone(others))
+	t.AddPrices(kl, others)
 }
 
 // AddPrices adds the next unit of the space with the KL divergence, in nats per token, that each of its
@@ -132,14 +128,7 @@ func (t *Table) Only(levels [][]int) *Table {
 }
 
 // Digest returns 16 hexadecimal digits of the SHA-256 of the table's JSON.
-func (t *Table) Digest() string {
-	data, err := json.Marshal(t)
-	if err != nil {
-		panic("search: a table of finite numbers did not marshal: " + err.Error())
-	}
-	sum := sha256.Sum256(data)
-	return hex.EncodeToString(sum[:8])
-}
+func (t *Table) Digest() string { return digestOf(t) }
 
 // product returns the product of the changes that two levels of a unit make.
 func (t *Table) product(u, i, j int) float64 {

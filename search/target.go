@@ -180,6 +180,14 @@ func (s *Space) total(m measure, c Candidate) int64 {
 	return n
 }
 
+// totalOf returns the measure of some units of a candidate.
+func (s *Space) totalOf(m measure, c Candidate, units []int) (n int64) {
+	for _, u := range units {
+		n += s.amount(m, c, u)
+	}
+	return n
+}
+
 // groups returns the units of each group. Groups are in the order of their first unit.
 func (s *Space) groups() [][]int {
 	var out [][]int
@@ -350,12 +358,7 @@ func (s *Space) partOf(g goal, part float64) goal {
 
 // span returns the smallest and the largest total measure of the units.
 func (s *Space) span(m measure, units []int) (low, high float64) {
-	total := func(c Candidate) (sum float64) {
-		for _, u := range units {
-			sum += float64(s.amount(m, c, u))
-		}
-		return sum
-	}
+	total := func(c Candidate) float64 { return float64(s.totalOf(m, c, units)) }
 	return min(total(s.smallest(true)), total(s.smallest(false))), total(make(Candidate, len(s.Units)))
 }
 
