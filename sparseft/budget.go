@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
+	"slices"
 )
 
 // TargetModule is a tensor to train.
@@ -80,8 +81,9 @@ func prepare(targets []TargetModule, o Options) ([]*tensor, error) {
 			if share > 0 {
 				return nil, fmt.Errorf("sparseft: no weight of %s may be trained: its mask keeps none", t.name)
 			}
+			smallest := uint64(slices.MinFunc(out, func(a, b *tensor) int { return a.total - b.total }).total)
 			return nil, o.misfit("gives %d trainable weights, which leaves none for %s (%d x %d); every target needs one from %d on",
-				budget, t.name, t.rows, t.cols, (all+uint64(smallestTensor(out))-1)/uint64(smallestTensor(out)))
+				budget, t.name, t.rows, t.cols, (all+smallest-1)/smallest)
 		}
 	}
 	return out, nil
@@ -118,15 +120,6 @@ func (o Options) Bytes(shapes [][2]int) (int64, error) {
 		}
 	}
 	return n, nil
-}
-
-// smallestTensor returns the size of the smallest tensor.
-func smallestTensor(tensors []*tensor) int {
-	n := tensors[0].total
-	for _, t := range tensors {
-		n = min(n, t.total)
-	}
-	return n
 }
 
 // budget returns the number of trainable weights of all targets together; all is the number of

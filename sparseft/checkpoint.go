@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 )
@@ -173,7 +174,7 @@ func (t *Trainer) restore(data []byte) error {
 		v.prefix = strconv.Itoa(i) + "."
 		u.arrays(v)
 		if v.err == nil {
-			v.err = u.restored(&t.options, state.Step)
+			v.err = u.restored(state.Step)
 		}
 		if v.err != nil {
 			return fmt.Errorf("%s: %w", t.tensors[i].name, v.err)
@@ -195,17 +196,9 @@ func checkSame(what, stored string, v any) error {
 	}
 	var old, now map[string]any
 	if json.Unmarshal([]byte(stored), &old) == nil && json.Unmarshal(b, &now) == nil {
-		var names []string
-		for name := range now {
-			names = append(names, name)
-		}
-		for name := range old {
-			if _, both := now[name]; !both {
-				names = append(names, name)
-			}
-		}
-		slices.Sort(names)
-		for _, name := range names {
+		both := maps.Clone(now)
+		maps.Copy(both, old)
+		for _, name := range slices.Sorted(maps.Keys(both)) {
 			if old[name] != now[name] {
 				return fmt.Errorf("of another run: its %s is %v, here it is %v", name, old[name], now[name])
 			}

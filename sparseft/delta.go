@@ -194,15 +194,12 @@ func (l deltaTensor) read(parts map[string]entry) (*TensorDelta, error) {
 	t := &TensorDelta{Name: l.Name, Rows: l.Rows, Cols: l.Cols, Digest: l.Digest, Scale: l.Scale}
 	var err error
 	take := func(part string) any {
-		e, ok := parts[l.Name+part]
+		e := parts[l.Name+part] // without data if there is no such part
 		delete(parts, l.Name+part)
 		if v, floats := e.data.([]float32); floats {
 			if i := finite(v); i >= 0 && err == nil {
 				err = fmt.Errorf("%v at place %d of %s", v[i], i, strings.TrimPrefix(part, "."))
 			}
-		}
-		if !ok {
-			return nil
 		}
 		return e.data
 	}

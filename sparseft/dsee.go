@@ -18,7 +18,7 @@ func newDSEE(t *tensor, o *Options, rank int) *dsee {
 
 func (d *dsee) add(g Gradient, m *stepParams) error {
 	d.low.begin()
-	if err := d.sparse.addShared(g, m, d.low.masked, &d.low.lowRank); err != nil {
+	if err := d.sparse.addShared(g, m, d.low.masked, &d.low); err != nil {
 		return err
 	}
 	d.low.end()
@@ -65,9 +65,9 @@ func (d *dsee) arrays(v *arrays) {
 	d.sparse.arrays(v)
 }
 
-func (d *dsee) restored(o *Options, step int) error {
-	if err := d.low.restored(o, step); err != nil {
+func (d *dsee) restored(step int) error {
+	if err := d.low.restored(step); err != nil {
 		return err
 	}
-	return d.sparse.restored(o, step)
+	return d.sparse.restored(step)
 }

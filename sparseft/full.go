@@ -43,7 +43,7 @@ func (f *full) arrays(v *arrays) {
 	f.adam.arrays("", v)
 }
 
-func (f *full) restored(_ *Options, step int) error {
+func (f *full) restored(step int) error {
 	if len(f.delta) != f.total || len(f.sum) != f.total {
 		return fmt.Errorf("%d deltas and %d sums for %d weights", len(f.delta), len(f.sum), f.total)
 	}

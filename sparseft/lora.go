@@ -5,11 +5,13 @@ import (
 	"math"
 )
 
-// lowRank is the product s·B·A of two factors that are trained with AdamW, s = α/r.
+// lora trains W + s·B·A, or (W + s·B·A)⊙M with the gradient through M: two factors with AdamW,
+// s = α/r.
 //
 // E. Hu et al., LoRA: Low-Rank Adaptation of Large Language Models, arXiv 2106.09685.
-type lowRank struct {
+type lora struct {
 	*tensor
+	masked     bool
 	rank       int
 	scale      float64
 	a, b       []float32 // A, rank x cols, and B, rows x rank
@@ -20,11 +22,11 @@ type lowRank struct {
 	da []float64 // gradient of A over the current microbatch
 }
 
-// newLowRank returns factors whose product is zero: A is uniform in ±1/√cols, as in PEFT, and B is
+// newLoRA returns factors whose product is zero: A is uniform in ±1/√cols, as in PEFT, and B is
 // zero.
-func newLowRank(t *tensor, o *Options, rank int) lowRank {
-	l := lowRank{
-		tensor: t, rank: rank, scale: o.Alpha / float64(rank),
+func newLoRA(t *tensor, o *Options, rank int) *lora {
+	l := &lora{
+		tensor: t, masked: o.LowRank == MergedMasked, rank: rank, scale: o.Alpha / float64(rank),
 		a: make([]float32, rank*t.cols), b: make([]float32, t.rows*rank),
 		sumA: make([]float32, rank*t.cols), sumB: make([]float32, t.rows*rank),
 		adamA: newAdam(rank*t.cols, false), adamB: newAdam(t.rows*rank, false),
@@ -38,7 +40,7 @@ func newLowRank(t *tensor, o *Options, rank int) lowRank {
 }
 
 // block adds a block of dW to the gradients of the factors: dA = s·Bᵀ·dW, dB = s·dW·Aᵀ.
-func (l *lowRank) block(block []float32, from, to int) {
+func (l *lora) block(block []float32, from, to int) {
 	for i := from; i < to; i++ {
 		row := block[(i-from)*l.cols : (i-from+1)*l.cols]
 		for q := range l.rank {
@@ -56,7 +58,7 @@ func (l *lowRank) block(block []float32, from, to int) {
 }
 
 // project adds to the gradients of the factors without computing the dense gradient.
-func (l *lowRank) project(g Factored) error {
+func (l *lora) project(g Factored) error {
 	da, db, bT := make([]float32, len(l.a)), make([]float32, len(l.b)), make([]float32, len(l.b))
 	for i := range l.rows {
 		for q := range l.rank {
@@ -83,9 +85,9 @@ func (l *lowRank) project(g Factored) error {
 }
 
 // begin and end bracket the blocks of a microbatch.
-func (l *lowRank) begin() { l.da = make([]float64, len(l.a)) }
+func (l *lora) begin() { l.da = make([]float64, len(l.a)) }
 
-func (l *lowRank) end() {
+func (l *lora) end() {
 	for i, g := range l.da {
 		l.sumA[i] += float32(l.scale * g)
 	}
@@ -94,7 +96,7 @@ func (l *lowRank) end() {
 
 // check returns the flat index of a weight whose row or column holds the first gradient that is too
 // large.
-func (l *lowRank) check(m *stepParams) int {
+func (l *lora) check(m *stepParams) int {
 	if i := m.check(l.sumA); i >= 0 {
 		return i % l.cols
 	}
@@ -104,13 +106,13 @@ func (l *lowRank) check(m *stepParams) int {
 	return -1
 }
 
-func (l *lowRank) update(m *stepParams) {
+func (l *lora) update(m *stepParams) {
 	l.adamA.update(m, l.a, l.sumA)
 	l.adamB.update(m, l.b, l.sumB)
 }
 
 // arrays visits the state.
-func (l *lowRank) arrays(v *arrays) {
+func (l *lora) arrays(v *arrays) {
 	v.floats("lora_A", &l.a)
 	v.floats("lora_B", &l.b)
 	v.sums("lora_A.sum", &l.sumA, len(l.a))
@@ -119,7 +121,7 @@ func (l *lowRank) arrays(v *arrays) {
 	l.adamB.arrays("lora_B.", v)
 }
 
-func (l *lowRank) restored(step int) error {
+func (l *lora) restored(step int) error {
 	if n, m := l.rank*l.cols, l.rows*l.rank; len(l.a) != n || len(l.sumA) != n || len(l.b) != m || len(l.sumB) != m {
 		return fmt.Errorf("factors of %d and %d weights with sums of %d and %d, want rank %d", len(l.a), len(l.b), len(l.sumA), len(l.sumB), l.rank)
 	}
@@ -146,22 +148,12 @@ func addProduct(w, a, b []float32, scale float64, rank, cols, from, to int) {
 	}
 }
 
-// lora trains W + s·B·A, or (W + s·B·A)⊙M with the gradient through M.
-type lora struct {
-	lowRank
-	masked bool
-}
-
-func newLoRA(t *tensor, o *Options, rank int) *lora {
-	return &lora{newLowRank(t, o, rank), o.LowRank == MergedMasked}
-}
-
 func (l *lora) add(g Gradient, _ *stepParams) error {
 	if f, ok := g.(Factored); ok && !l.masked {
 		return l.project(f)
 	}
 	l.begin()
-	if err := l.scan(g, l.masked, &l.lowRank); err != nil {
+	if err := l.scan(g, l.masked, l); err != nil {
 		return err
 	}
 	l.end()
@@ -195,5 +187,3 @@ func (l *lora) result(d *TensorDelta) {
 		d.Mask = l.mask
 	}
 }
-
-func (l *lora) restored(_ *Options, step int) error { return l.lowRank.restored(step) }

@@ -75,13 +75,8 @@ func CheckNM(w []float32, cols, n, m int) error {
 // seed, the tensor and the use. So it is no part of the state, and no tensor's choices depend on
 // another's.
 func random(seed uint64, tensor, use string) *rand.Rand {
-	h := sha256.New()
-	var b [8]byte
-	binary.LittleEndian.PutUint64(b[:], seed)
-	h.Write(b[:])
-	fmt.Fprintf(h, "%d:%s%s", len(tensor), tensor, use)
-	d := h.Sum(nil)
-	return rand.New(rand.NewPCG(binary.LittleEndian.Uint64(d), binary.LittleEndian.Uint64(d[8:])))
+	d := sha256.Sum256(fmt.Appendf(binary.LittleEndian.AppendUint64(nil, seed), "%d:%s%s", len(tensor), tensor, use))
+	return rand.New(rand.NewPCG(binary.LittleEndian.Uint64(d[:8]), binary.LittleEndian.Uint64(d[8:])))
 }
 
 // sample draws k of the indices below n for which allowed returns true; total is their number. Each

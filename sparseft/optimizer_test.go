@@ -175,7 +175,7 @@ func TestLoRAGradients(t *testing.T) {
 			p.targets[0].Mask = halfMask(rows, cols)
 		}
 		tr := start(t, p, o)
-		l := &tr.tuners[0].(*lora).lowRank
+		l := tr.tuners[0].(*lora)
 		r := rand.New(rand.NewPCG(4, 4))
 		for i := range l.b {
 			l.b[i] = float32(r.NormFloat64()) / 4

@@ -1,6 +1,7 @@
 package sparseft
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -242,12 +243,7 @@ func (o Options) Check() error {
 			checks = append(checks, positive("density", o.Density, 1), between("model_parameters", o.ModelParameters, 1, 1<<52))
 		}
 	}
-	for _, err := range checks {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(checks...)
 }
 
 // reselects reports whether the support changes during training.

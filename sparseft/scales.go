@@ -113,7 +113,7 @@ func (s *scales) arrays(v *arrays) {
 	s.adam.arrays("", v)
 }
 
-func (s *scales) restored(_ *Options, step int) error {
+func (s *scales) restored(step int) error {
 	if n := len(s.initial); len(s.delta) != n || len(s.sum) != n {
 		return fmt.Errorf("%d deltas and %d sums for %d scales", len(s.delta), len(s.sum), n)
 	}

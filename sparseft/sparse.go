@@ -65,6 +65,13 @@ func (s *sparse) collect(g Gradient, m *stepParams, w *window, masked bool, othe
 	return nil
 }
 
+func (s *sparse) check(m *stepParams) int {
+	if i := m.check(s.sum); i >= 0 {
+		return int(s.index[i])
+	}
+	return -1
+}
+
 // patch returns the changes to a working copy of the weights since the last step.
 func (s *sparse) patch() Patch {
 	n := len(s.removed)
@@ -104,7 +111,7 @@ func (s *sparse) arrays(v *arrays) {
 
 // restored checks a state that was read and computes the fields that are not stored.
 func (s *sparse) restored() error {
-	if err := s.valid(s.index); err != nil {
+	if err := checkIndices(s.index, s.total); err != nil {
 		return err
 	}
 	if len(s.delta) != len(s.index) || len(s.sum) != len(s.index) {
@@ -122,11 +129,6 @@ func (s *sparse) restored() error {
 	s.start = make([]float32, len(s.index))
 	gather(s.base, s.cols, s.start, s.index)
 	return nil
-}
-
-// valid checks that indices are inside the tensor and ascend.
-func (t *tensor) valid(index []int32) error {
-	return checkIndices(index, t.total)
 }
 
 // checkIndices returns an error that names the first index that is outside a tensor of n weights,

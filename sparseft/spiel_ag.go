@@ -13,32 +13,13 @@ import (
 // on low precision or on how a batch is split into microbatches: candidates are chosen and moments
 // initialised from the gradients of whole steps, scaled as for Adam; sums are float32; and a weight
 // that is grown after n accumulated gradients has age n+1 at its first step.
-type spielAG struct {
-	sparse
-	adam   adam
-	window window
-}
+type spielAG struct{ sparseAdam }
 
 func newSpielAG(t *tensor, o *Options) *spielAG {
-	s := &spielAG{sparse: sparse{tensor: t}, window: newWindow(t, o)}
+	s := &spielAG{newSparseAdam(t, o)}
 	s.initial(o.Seed)
 	s.adam = newAdam(len(s.index), true)
 	return s
-}
-
-func (s *spielAG) add(g Gradient, m *stepParams) error {
-	var w *window
-	if in, _ := m.window(m.step); in {
-		w = &s.window
-	}
-	return s.collect(g, m, w, false)
-}
-
-func (s *spielAG) check(m *stepParams) int {
-	if i := m.check(s.sum); i >= 0 {
-		return int(s.index[i])
-	}
-	return s.window.check(m)
 }
 
 func (s *spielAG) update(m *stepParams) {
@@ -84,13 +65,7 @@ func (s *spielAG) change(m *stepParams, p *proposal, n, stay int) {
 	s.window.reset()
 }
 
-func (s *spielAG) arrays(v *arrays) {
-	s.sparse.arrays(v)
-	s.adam.arrays("", v)
-	s.window.arrays(v)
-}
-
-func (s *spielAG) restored(o *Options, step int) error {
+func (s *spielAG) restored(step int) error {
 	if err := s.sparse.restored(); err != nil {
 		return err
 	}

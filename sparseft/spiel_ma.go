@@ -28,13 +28,6 @@ func newSpielMA(t *tensor, o *Options) *spielMA {
 
 func (s *spielMA) add(g Gradient, m *stepParams) error { return s.collect(g, m, nil, false) }
 
-func (s *spielMA) check(m *stepParams) int {
-	if i := m.check(s.sum); i >= 0 {
-		return int(s.index[i])
-	}
-	return -1
-}
-
 // update takes a step. For every weight ν = min(R_r, C_c) + g², with R and C from before the step;
 // then R and C become the largest ν of their row and column, and δ moves by rate·g/√(ν+ε) and
 // decays.
@@ -84,7 +77,7 @@ func (s *spielMA) arrays(v *arrays) {
 	v.floats("col", &s.col)
 }
 
-func (s *spielMA) restored(*Options, int) error {
+func (s *spielMA) restored(int) error {
 	if len(s.row) != s.rows || len(s.col) != s.cols {
 		return fmt.Errorf("%d and %d bounds for %d rows and %d columns", len(s.row), len(s.col), s.rows, s.cols)
 	}

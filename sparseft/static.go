@@ -2,14 +2,10 @@ package sparseft
 
 // static trains a sparse delta with AdamW on a support that does not change: drawn at random, or
 // the weights with the largest gradients in the first step.
-type static struct {
-	sparse
-	adam   adam
-	window window // gradients of the first step, from which static-grad chooses
-}
+type static struct{ sparseAdam }
 
 func newStatic(t *tensor, o *Options, m Method) *static {
-	s := &static{sparse: sparse{tensor: t}, window: newWindow(t, o)}
+	s := &static{newSparseAdam(t, o)}
 	s.window.limit = t.quota
 	if m == StaticRandom {
 		s.initial(o.Seed)
@@ -18,32 +14,8 @@ func newStatic(t *tensor, o *Options, m Method) *static {
 	return s
 }
 
-func (s *static) add(g Gradient, m *stepParams) error { return s.addShared(g, m, false) }
-
-// addShared adds a microbatch whose dense gradient other consumers need too.
-func (s *static) addShared(g Gradient, m *stepParams, masked bool, others ...consumer) error {
-	var w *window
-	if s.choosing(m) {
-		w = &s.window
-	}
-	return s.collect(g, m, w, masked, others...)
-}
-
-// choosing reports whether the support is chosen at the end of this step.
-func (s *static) choosing(m *stepParams) bool {
-	in, _ := m.window(m.step)
-	return in
-}
-
-func (s *static) check(m *stepParams) int {
-	if i := m.check(s.sum); i >= 0 {
-		return int(s.index[i])
-	}
-	return s.window.check(m)
-}
-
 func (s *static) update(m *stepParams) {
-	if !s.choosing(m) {
+	if choosing, _ := m.window(m.step); !choosing { // the support, at the end of this step
 		s.adam.update(m, s.delta, s.sum)
 		return
 	}
@@ -66,13 +38,7 @@ func (s *static) trainable() int {
 
 func (s *static) bytes() int64 { return pairBytes * int64(s.trainable()) }
 
-func (s *static) arrays(v *arrays) {
-	s.sparse.arrays(v)
-	s.adam.arrays("", v)
-	s.window.arrays(v)
-}
-
-func (s *static) restored(_ *Options, step int) error {
+func (s *static) restored(step int) error {
 	if err := s.sparse.restored(); err != nil {
 		return err
 	}

@@ -39,7 +39,7 @@ type tuner interface {
 	result(d *TensorDelta)
 	// arrays visits the state; restored checks a state that was read.
 	arrays(v *arrays)
-	restored(o *Options, step int) error
+	restored(step int) error
 }
 
 // Trainer is the state of a training. See the package's example for the training loop.

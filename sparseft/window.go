@@ -92,5 +92,5 @@ func (w *window) restored() error {
 		len(w.dense) != 0 && (len(w.dense) != w.total || n != 0) {
 		return fmt.Errorf("a window of %d candidates with %d, %d and %d sums and %d dense ones", n, len(w.now), len(w.sums), len(w.squares), len(w.dense))
 	}
-	return w.valid(w.index)
+	return checkIndices(w.index, w.total)
 }
