@@ -47,9 +47,14 @@ func WriteSizes(w io.Writer, title string, sizes []Size) error {
 	// it.
 	p := newPlot(title+"\ndistance from the original: lower is better", "file size, "+unit, "KL")
 	p.X.Tick.Marker, p.Y.Tick.Marker = linearTicks{}, sparseLogTicks{}
-	var points measured
+	var points struct {
+		plotter.XYs
+		plotter.YErrors
+	}
 	for _, s := range sizes {
-		points = append(points, point{float64(s.Bytes) / bytes, s.KL})
+		points.XYs = append(points.XYs, plotter.XY{X: float64(s.Bytes) / bytes, Y: s.KL.Value})
+		// A bar reaches less far down than the value, since the axis is logarithmic.
+		points.YErrors = append(points.YErrors, struct{ Low, High float64 }{min(s.KL.Error, 0.9*s.KL.Value), s.KL.Error})
 	}
 	bars, errBars := plotter.NewYErrorBars(points)
 	line, dots, errLine := plotter.NewLinePoints(points)
@@ -64,14 +69,14 @@ func WriteSizes(w io.Writer, title string, sizes []Size) error {
 	p.X.Min, p.X.Max, p.Y.Min, p.Y.Max = p.X.Min-room/20, p.X.Max+room/8, p.Y.Min/1.6, p.Y.Max*1.6
 
 	var names plotter.XYLabels
-	for i, at := range points {
+	for i, at := range points.XYs {
 		// Names that would cover each other share a label.
-		if last := len(names.XYs) - 1; last >= 0 && at.size-names.XYs[last].X < room/10 &&
-			math.Abs(math.Log(at.kl.Value/names.XYs[last].Y)) < math.Log(p.Y.Max/p.Y.Min)/25 {
+		if last := len(names.XYs) - 1; last >= 0 && at.X-names.XYs[last].X < room/10 &&
+			math.Abs(math.Log(at.Y/names.XYs[last].Y)) < math.Log(p.Y.Max/p.Y.Min)/25 {
 			names.Labels[last] += ", " + sizes[i].Name
 			continue
 		}
-		names.XYs, names.Labels = append(names.XYs, plotter.XY{X: at.size, Y: at.kl.Value}), append(names.Labels, sizes[i].Name)
+		names.XYs, names.Labels = append(names.XYs, at), append(names.Labels, sizes[i].Name)
 	}
 	labels, err := plotter.NewLabels(names)
 	if err != nil {
@@ -95,24 +100,6 @@ func WriteSizes(w io.Writer, title string, sizes []Size) error {
 	p.Draw(draw.Crop(draw.New(canvas), margin, -margin, margin, -margin))
 	_, err = vgimg.PngCanvas{Canvas: canvas}.WriteTo(w)
 	return err
-}
-
-// measured are points of a plot of size against KL divergence.
-type measured []point
-
-type point struct {
-	size float64
-	kl   objective.Mean
-}
-
-func (l measured) Len() int { return len(l) }
-
-func (l measured) XY(i int) (x, y float64) { return l[i].size, l[i].kl.Value }
-
-// YError returns the standard error in both directions. Below it stays less than the value, since
-// the axis is logarithmic.
-func (l measured) YError(i int) (below, above float64) {
-	return min(l[i].kl.Error, 0.9*l[i].kl.Value), l[i].kl.Error
 }
 
 // sparseLogTicks marks 1, 2 and 5 times the powers of ten, written without exponents.
