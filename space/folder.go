@@ -17,19 +17,12 @@ import (
 // model.safetensors. Modules that the runtime fuses into one matrix are one unit. Embeddings and
 // head stay uncompressed.
 func hfUnits(s *search.Space, c model.Config, job jobs.Run, sizes *export.HFSizes) error {
-	if err := checkLibraries(job); err != nil {
+	levels, err := hfTypes(job)
+	if err != nil {
 		return err
 	}
 	s.FixedBytes, s.Loose = sizes.Fixed, true
-	fused := map[string][]model.Module{}
-	var names []string
-	for _, m := range c.Modules() {
-		name := export.FusedName(job.Deployable, m)
-		if fused[name] == nil {
-			names = append(names, name)
-		}
-		fused[name] = append(fused[name], m)
-	}
+	names, fused := fusedModules(c, job)
 	for _, name := range names {
 		u := search.Unit{Name: name}
 		for _, m := range fused[name] {
@@ -39,13 +32,9 @@ func hfUnits(s *search.Space, c model.Config, job jobs.Run, sizes *export.HFSize
 			}
 		}
 		var unfit error
-		for _, form := range job.Types {
-			l, err := hfLevel(job.QuantMethod, form)
-			if err != nil {
-				return err
-			}
+		for i, l := range levels {
 			if l.Method().Name == "smooth" && job.Deployable != jobs.DeployableVLLM {
-				return fmt.Errorf("space: --types: %s is for --deployable %s, where all modules that read a norm have the same level, so that it can take over their scales", form, jobs.DeployableVLLM)
+				return fmt.Errorf("space: --types: %s is for --deployable %s, where all modules that read a norm have the same level, so that it can take over their scales", job.Types[i], jobs.DeployableVLLM)
 			}
 			bytes := int64(0)
 			for _, m := range fused[name] {
@@ -67,6 +56,19 @@ func hfUnits(s *search.Space, c model.Config, job jobs.Run, sizes *export.HFSize
 	return nil
 }
 
+// fusedModules returns the matrices of a job's runtime in forward order, and the modules in each.
+func fusedModules(c model.Config, job jobs.Run) (names []string, fused map[string][]model.Module) {
+	fused = map[string][]model.Module{}
+	for _, m := range c.Modules() {
+		name := export.FusedName(job.Deployable, m)
+		if fused[name] == nil {
+			names = append(names, name)
+		}
+		fused[name] = append(fused[name], m)
+	}
+	return names, fused
+}
+
 // CheckTypes returns an error if the types of a folder's job leave some modules nothing but dense,
 // since the groups of the others do not divide their rows. Runs that began so go on.
 func CheckTypes(s *search.Space, job jobs.Run) error {
@@ -86,25 +88,26 @@ func CheckTypes(s *search.Space, job jobs.Run) error {
 		len(only), len(s.Units), only[0])
 }
 
-// checkLibraries returns an error if the types of a job are of two libraries, since a folder has
-// one.
-func checkLibraries(job jobs.Run) error {
+// hfTypes returns the levels for the types of a job. It is an error if they are of two libraries,
+// since a folder has one.
+func hfTypes(job jobs.Run) (levels []level.Level, err error) {
 	var four, others []string
 	for _, form := range job.Types {
 		l, err := hfLevel(job.QuantMethod, form)
 		switch {
 		case err != nil:
-			return err
+			return nil, err
 		case l.FourBit() != "":
 			four = append(four, form)
 		case !l.Dense():
 			others = append(others, form)
 		}
+		levels = append(levels, l)
 	}
 	if len(four) > 0 && len(others) > 0 {
-		return fmt.Errorf("space: --types: one folder cannot hold %s, which bitsandbytes loads, and %s, which compressed-tensors loads", four[0], others[0])
+		return nil, fmt.Errorf("space: --types: one folder cannot hold %s, which bitsandbytes loads, and %s, which compressed-tensors loads", four[0], others[0])
 	}
-	return nil
+	return levels, nil
 }
 
 // hfLevels are the levels that --types names by their own name.

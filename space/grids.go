@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/level"
@@ -47,10 +46,7 @@ func findGrids(ck *model.Checkpoint, job jobs.Run, sizes Sizes) (map[string]sear
 			}
 		}
 	case sizes.HF != nil:
-		for _, m := range c.Modules() {
-			name := export.FusedName(job.Deployable, m)
-			units[name] = append(units[name], m)
-		}
+		_, units = fusedModules(c, job)
 	}
 	levels, found := gridLevels(job), map[string]search.Choice{}
 	for name, modules := range units {
