@@ -1,10 +1,8 @@
 package export
 
 import (
-	"encoding/binary"
 	"fmt"
 	"io"
-	"math"
 
 	"github.com/paretopress/paretopress/internal/ordered"
 	"github.com/paretopress/paretopress/internal/packed"
@@ -48,7 +46,7 @@ func (e *hfExport) checkLibrary(s scheme, m *hfModule) error {
 func (e *hfExport) fourBitConfig() any {
 	var skip []string
 	for _, m := range e.modules() {
-		if m.scheme == 0 {
+		if m.scheme == uncompressed {
 			skip = append(skip, m.Name)
 		}
 	}
@@ -99,9 +97,5 @@ func fourBitArrays(name string, w *packed.BitsAndBytes, s scheme) []array {
 
 // writeFloats returns a function that writes float32 numbers.
 func writeFloats(x []float32) func(io.Writer) error {
-	var data []byte
-	for _, v := range x {
-		data = binary.LittleEndian.AppendUint32(data, math.Float32bits(v))
-	}
-	return writeBytes(data)
+	return writeBytes(appendNumbers(nil, "F32", x))
 }

@@ -3,6 +3,7 @@ package export
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -89,24 +90,25 @@ func (c Card) Markdown() []byte {
 	}
 	b.Write(c.Origin.metadata(c.Format, c.Tuned))
 	fmt.Fprintf(&b, "# %s\n\n", plain(c.Title))
-	rows := [][2]string{{"base", code(unplaced(c.Base))}, {"SHA-256 of the base", code(c.Digest)},
-		{"format", plain(c.Format)}, {"bytes", fmt.Sprint(c.Bytes)}}
+	b.WriteString("| | |\n|---|---|\n")
+	row := func(name, value string) { fmt.Fprintf(&b, "| %s | %s |\n", name, cell(value)) }
+	row("base", code(unplaced(c.Base)))
+	row("SHA-256 of the base", code(c.Digest))
+	row("format", plain(c.Format))
+	row("bytes", fmt.Sprint(c.Bytes))
 	for _, f := range c.Files {
-		rows = append(rows, [2]string{"SHA-256 of " + plain(f.Name), code(f.Digest)})
+		row("SHA-256 of "+plain(f.Name), code(f.Digest))
 	}
-	rows = append(rows, [2]string{"made by", code(unplacedCommand(c.Command))})
+	row("made by", code(unplacedCommand(c.Command)))
 	if c.Text != "" {
-		rows = append(rows, [2]string{"text", code(unplaced(c.Text))}, [2]string{"SHA-256 of the text", code(c.TextDigest)})
+		row("text", code(unplaced(c.Text)))
+		row("SHA-256 of the text", code(c.TextDigest))
 	}
 	if c.Seed != nil {
-		rows = append(rows, [2]string{"seed of the search", fmt.Sprint(*c.Seed)})
+		row("seed of the search", fmt.Sprint(*c.Seed))
 	}
 	if c.Check != "" {
-		rows = append(rows, [2]string{"read back", c.Check})
-	}
-	fmt.Fprintf(&b, "| | |\n|---|---|\n")
-	for _, r := range rows {
-		fmt.Fprintf(&b, "| %s | %s |\n", r[0], cell(r[1]))
+		row("read back", c.Check)
 	}
 	for _, n := range c.Notes {
 		fmt.Fprintf(&b, "\n%s\n", strings.ReplaceAll(n, "<", "\\<"))
@@ -150,24 +152,14 @@ func WithSpeed(card []byte, sentence string) []byte {
 
 // levels writes the number of units of each type, and a table of all units.
 func (c Card) levels(b *bytes.Buffer) {
-	type sum struct {
-		kind  string
-		units int
-		bytes int64
-	}
-	var sums []sum
+	units, sizes := map[string]int{}, map[string]int64{} // by type
 	for _, u := range c.Units {
-		at := slices.IndexFunc(sums, func(s sum) bool { return s.kind == u.Type })
-		if at < 0 {
-			at, sums = len(sums), append(sums, sum{kind: u.Type})
-		}
-		sums[at].units++
-		sums[at].bytes += u.Bytes
+		units[u.Type]++
+		sizes[u.Type] += u.Bytes
 	}
-	slices.SortFunc(sums, func(x, y sum) int { return strings.Compare(x.kind, y.kind) })
 	fmt.Fprintf(b, "\n## Levels\n\n| type | tensors | bytes |\n|---|---:|---:|\n")
-	for _, s := range sums {
-		fmt.Fprintf(b, "| %s | %d | %d |\n", s.kind, s.units, s.bytes)
+	for _, kind := range slices.Sorted(maps.Keys(units)) {
+		fmt.Fprintf(b, "| %s | %d | %d |\n", kind, units[kind], sizes[kind])
 	}
 	if len(c.Dropped) > 0 {
 		fmt.Fprintf(b, "\nDropped: `%s`.\n", strings.Join(c.Dropped, "`, `"))

@@ -19,6 +19,18 @@ type weightsJSON struct {
 	Dynamic   bool   `json:"dynamic"`
 }
 
+// weightsOf describes integers or floats in groups of columns; group 0: the whole row.
+func weightsOf(bits, group int, symmetric, float bool) weightsJSON {
+	w := weightsJSON{Bits: bits, Type: "int", Symmetric: symmetric, Strategy: "channel"}
+	if float {
+		w.Type = "float"
+	}
+	if group > 0 {
+		w.Strategy, w.Group = "group", &group
+	}
+	return w
+}
+
 // groupJSON is an entry of config_groups.
 type groupJSON struct {
 	Targets []string     `json:"targets"`
@@ -39,9 +51,9 @@ func (e *hfExport) quantizationConfig() any {
 	}
 	groups := ordered.Object{}
 	for i, s := range e.schemes {
-		groups.Set(fmt.Sprintf("group_%d", i), s.entry(e.targets(i+1)))
+		groups.Set(fmt.Sprintf("group_%d", i), s.entry(e.targets(s)))
 	}
-	ignore := e.targets(0)
+	ignore := e.targets(uncompressed)
 	if len(e.schemes) == 1 && len(ignore) == 0 {
 		groups = ordered.Object{}
 		groups.Set("group_0", e.schemes[0].entry([]string{"Linear"}))
@@ -62,33 +74,27 @@ func (e *hfExport) quantizationConfig() any {
 
 // entry returns the config_groups entry of a scheme.
 func (s scheme) entry(targets []string) groupJSON {
-	g := groupJSON{Targets: targets, Format: s.format, Weights: weightsJSON{Bits: s.bits, Type: "int", Symmetric: s.symmetric, Strategy: "channel"}}
-	if s.format == formatFloat {
-		g.Weights.Type = "float"
-	}
-	if s.group > 0 {
-		g.Weights.Strategy, g.Weights.Group = "group", &s.group
-	}
+	g := groupJSON{Targets: targets, Format: s.format, Weights: weightsOf(s.bits, s.group, s.symmetric, s.format == formatFloat)}
 	if s.activations {
 		g.Inputs = &weightsJSON{Bits: 8, Type: g.Weights.Type, Symmetric: true, Strategy: "token", Dynamic: true}
 	}
 	return g
 }
 
-// targets returns regular expressions that match the modules of a scheme (0: the dense modules),
-// with the layers numbered as in the folder.
-func (e *hfExport) targets(scheme int) []string {
+// targets returns regular expressions that match the modules of a scheme, with the layers numbered
+// as in the folder.
+func (e *hfExport) targets(s scheme) []string {
 	in := map[string]bool{}
 	for _, m := range e.modules() {
-		in[m.Name] = m.scheme == scheme
+		in[m.Name] = m.scheme == s
 	}
-	return moduleTargets(e.folder, in)
+	return moduleTargets(e.folder, func(module string) bool { return in[module] })
 }
 
 // moduleTargets returns regular expressions in the syntax of compressed-tensors that match the
 // linear modules of a model that are in a set, and no others. They are matched from the start of a
 // name.
-func moduleTargets(c model.Config, in map[string]bool) []string {
+func moduleTargets(c model.Config, in func(module string) bool) []string {
 	var kinds []string              // names without their layer, in forward order: self_attn.q_proj
 	layers := map[string][]string{} // numbers of the layers whose module of a kind is in the set
 	for _, m := range whole(c).Modules() {
@@ -96,7 +102,7 @@ func moduleTargets(c model.Config, in map[string]bool) []string {
 		if _, ok := layers[kind]; !ok {
 			kinds, layers[kind] = append(kinds, kind), nil
 		}
-		if in[m.Name] {
+		if in(m.Name) {
 			layers[kind] = append(layers[kind], strconv.Itoa(m.Block))
 		}
 	}

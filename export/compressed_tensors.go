@@ -6,7 +6,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
@@ -28,6 +27,9 @@ type scheme struct {
 	activations bool   // inputs are rounded to 8 bits as well
 	kind, dtype string // of bitsandbytes: nf4 or fp4, and torch's name of the type that weights are decoded to
 }
+
+// uncompressed stands for the scheme of modules that have none.
+var uncompressed scheme
 
 // String formats the scheme for messages.
 func (s scheme) String() string {
@@ -131,11 +133,9 @@ func (e *hfExport) assignSchemes() error {
 						return fmt.Errorf("no runtime multiplies inputs of 8 bits with %s (%s of %s): it takes int8, fp8 and -sym forms of 4 bits or of 8 bits without groups", s, m.level, m.unit)
 					}
 				}
-				at := slices.Index(e.schemes, s)
-				if at < 0 {
-					at, e.schemes = len(e.schemes), append(e.schemes, s)
+				if m.scheme = s; !slices.Contains(e.schemes, s) {
+					e.schemes = append(e.schemes, s)
 				}
-				m.scheme = at + 1
 				if err := checkRuntime(e.options.Runtime, s, m.level, m.unit); err != nil {
 					return err
 				}
@@ -158,10 +158,10 @@ func (e *hfExport) assignSchemes() error {
 	switch {
 	case len(e.schemes) == 0:
 		e.note("compressed-tensors has no scheme for any of the levels: all modules are dense")
-	case strings.Contains(e.formats(), " "):
+	case slices.ContainsFunc(e.schemes, func(s scheme) bool { return s.format != e.schemes[0].format }):
 		e.result.Format = formatMixed
 	default:
-		e.result.Format = e.formats()
+		e.result.Format = e.schemes[0].format
 	}
 	if e.options.Runtime == RuntimeTransformers && slices.ContainsFunc(e.schemes, func(s scheme) bool { return !s.symmetric }) {
 		e.note("transformers needs compressed-tensors 0.15 to 0.17 for groups with zeros; 0.18 to 0.20 expect them in another shape than they pack")
@@ -195,11 +195,10 @@ func (e *hfExport) checkFused(p *hfPart) error {
 	if e.options.Runtime != RuntimeVLLM {
 		return nil
 	}
-	names := func(m *hfModule) string {
-		if m.scheme == 0 {
+	name := func(s scheme) string {
+		if s == uncompressed {
 			return "dense"
 		}
-		s := e.schemes[m.scheme-1]
 		if s.activations {
 			return s.String() + " with inputs of 8 bits"
 		}
@@ -210,21 +209,10 @@ func (e *hfExport) checkFused(p *hfPart) error {
 	for _, m := range together[1:] {
 		if m.scheme != first.scheme {
 			return fmt.Errorf("vllm fuses %s and %s into one matrix, but they are stored as %s and %s: give them levels of the same form, or export for transformers",
-				first.unit, m.unit, names(first), names(m))
+				first.unit, m.unit, name(first.scheme), name(m.scheme))
 		}
 	}
 	return nil
-}
-
-// formats lists the formats in use, each once.
-func (e *hfExport) formats() string {
-	var all []string
-	for _, s := range e.schemes {
-		if !slices.Contains(all, s.format) {
-			all = append(all, s.format)
-		}
-	}
-	return strings.Join(all, " ")
 }
 
 // compressedShapes returns the tensors of a rows x cols module in a scheme, without their data: the

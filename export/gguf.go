@@ -83,23 +83,20 @@ func GGUF(path string, ck *model.Checkpoint, cand model.Variant, o GGUFOptions) 
 	if err := CheckVacant(path); err != nil {
 		return GGUFResult{}, err
 	}
-	if ck.Config().Listed() {
-		parts, err := sourceParts(ck, replacements(cand), o)
-		if err != nil {
-			return GGUFResult{}, err
-		}
-		return createAll(path, parts, o.Progress)
-	}
-	f, err := plan(ck, cand, o)
+	parts, err := layOut(ck, cand, o)
 	if err != nil {
 		return GGUFResult{}, err
 	}
+	if ck.Config().Listed() { // its types and its parts are settled
+		return createAll(path, parts, o.Progress)
+	}
+	f := parts[0]
 	for _, t := range f.tensors {
 		if t.decide != nil {
 			t.kind = t.decide()
 		}
 	}
-	f.meta.Set("general.file_type", uint32(fileTypes[f.mainType()]))
+	f.meta.Set("general.file_type", fileTypes[f.mainType()])
 	if o.Within > 0 && f.size() > o.Within && ck.Metadata() == nil { // a GGUF source keeps its keys
 		f.shorten(o.Within)
 	}
@@ -107,6 +104,15 @@ func GGUF(path string, ck *model.Checkpoint, cand model.Variant, o GGUFOptions) 
 		return GGUFResult{}, err
 	}
 	return createAll(path, f.split(o.Split), o.Progress)
+}
+
+// layOut lays out the files of a candidate. Unless the model is listed, that is one file.
+func layOut(ck *model.Checkpoint, cand model.Variant, o GGUFOptions) ([]*file, error) {
+	if ck.Config().Listed() {
+		return sourceParts(ck, replacements(cand), o)
+	}
+	f, err := plan(ck, cand, o)
+	return []*file{f}, err
 }
 
 // create writes the file to path, where there is none.
@@ -170,7 +176,7 @@ func CheckVacant(path string) error {
 
 // write writes the file, and returns the units that were rounded; of what is no unit, the tensors.
 func (f *file) write(w io.Writer, progress func(done, total int64) error) (rounded []string, err error) {
-	out := &ggufWriter{w: bufio.NewWriterSize(w, 1<<20), total: f.size(), progress: progress}
+	out := &counter{w: bufio.NewWriterSize(w, 1<<20), total: f.size(), progress: progress}
 	if _, err := out.Write(f.header()); err != nil {
 		return nil, err
 	}
@@ -193,8 +199,8 @@ func (f *file) write(w io.Writer, progress func(done, total int64) error) (round
 	return rounded, out.w.Flush()
 }
 
-// ggufWriter counts and reports what is written.
-type ggufWriter struct {
+// counter counts what is written to a file, and reports it if progress is not nil.
+type counter struct {
 	w        *bufio.Writer
 	n, total int64
 	reported int64 // bytes at the last call of progress
@@ -204,7 +210,7 @@ type ggufWriter struct {
 // reportEvery is the number of bytes between two calls of progress.
 const reportEvery = 8 << 20
 
-func (c *ggufWriter) Write(b []byte) (int, error) {
+func (c *counter) Write(b []byte) (int, error) {
 	n, err := c.w.Write(b)
 	c.n += int64(n)
 	if err == nil && c.progress != nil && (c.n-c.reported >= reportEvery || c.n == c.total) {

@@ -54,7 +54,7 @@ func planAdapter(ck *model.Checkpoint, cand model.Variant, factors []model.Facto
 		}
 	}
 	f.meta.Set("general.type", "adapter")
-	f.meta.Set("general.file_type", uint32(fileTypes[packed.F32]))
+	f.meta.Set("general.file_type", fileTypes[packed.F32])
 	f.meta.Set("adapter.type", "lora")
 	f.meta.Set("adapter.lora.alpha", float32(alpha))
 	known := map[string]bool{}
@@ -76,8 +76,8 @@ func planAdapter(ck *model.Checkpoint, cand model.Variant, factors []model.Facto
 		if rows, cols := t.matrix(); x.Rows != rows || x.Cols != cols || len(x.A) != x.Rank*cols || len(x.B) != rows*x.Rank {
 			return nil, fmt.Errorf("export: the factors of %s, of %d and %d numbers, are of rank %d for %dx%d; in the file it is %dx%d", t.unit, len(x.A), len(x.B), x.Rank, x.Rows, x.Cols, rows, cols)
 		}
-		f.factor(t, model.GGUFFactorA, factor{x.Rank, x.Cols, x.A}, nil)
-		f.factor(t, model.GGUFFactorB, factor{x.Rows, x.Rank, x.B}, f.rows(t.unit))
+		f.factor(t, model.GGUFFactorA, &model.Matrix{Rows: x.Rank, Cols: x.Cols, Data: x.A}, nil)
+		f.factor(t, model.GGUFFactorB, &model.Matrix{Rows: x.Rows, Cols: x.Rank, Data: x.B}, f.rows(t.unit))
 	}
 	if len(f.tensors) == 0 {
 		return nil, fmt.Errorf("export: none of the %d modules with factors is in the model's file: there is no adapter to write", len(factors))
@@ -86,21 +86,9 @@ func planAdapter(ck *model.Checkpoint, cand model.Variant, factors []model.Facto
 }
 
 // factor adds a factor of one of the model's tensors.
-func (f *file) factor(t *tensor, suffix string, x factor, rows order) {
-	f.tensors = append(f.tensors, &tensor{name: t.name + suffix, unit: t.unit, module: t.module, level: t.level, shape: []int{x.rows, x.cols}, kind: packed.F32,
+func (f *file) factor(t *tensor, suffix string, x *model.Matrix, rows order) {
+	f.tensors = append(f.tensors, &tensor{name: t.name + suffix, unit: t.unit, module: t.module, level: t.level, shape: []int{x.Rows, x.Cols}, kind: packed.F32,
 		content: floatRows{name: t.unit + suffix, weights: x, order: rows}})
-}
-
-// factor is a matrix of float32 numbers.
-type factor struct {
-	rows, cols int
-	data       []float32
-}
-
-func (x factor) Shape() (rows, cols int) { return x.rows, x.cols }
-
-func (x factor) DecodeRows(first, n int, dst []float32) {
-	copy(dst[:n*x.cols], x.data[first*x.cols:])
 }
 
 // alphaOf returns the common α of all factors. The file holds it as float32; llama.cpp divides it

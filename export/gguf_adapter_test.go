@@ -34,16 +34,16 @@ func ggufFactors(rng *rand.Rand, c model.Config) (all []model.Factors) {
 }
 
 // added returns a module's weights plus the product of its factors.
-func added(w model.Weights, f model.Factors) factor {
+func added(w model.Weights, f model.Factors) *model.Matrix {
 	rows, cols := w.Shape()
-	out := factor{rows, cols, ggufDecoded(w)}
+	out := &model.Matrix{Rows: rows, Cols: cols, Data: ggufDecoded(w)}
 	for i := range rows {
 		for j := range cols {
 			sum := 0.0
 			for q := range f.Rank {
 				sum += float64(f.B[i*f.Rank+q]) * float64(f.A[q*cols+j])
 			}
-			out.data[i*cols+j] += float32(f.Scale * sum)
+			out.Data[i*cols+j] += float32(f.Scale * sum)
 		}
 	}
 	return out
@@ -127,15 +127,15 @@ func TestAdapterRows(t *testing.T) {
 	source := ggufTiny(t, families()["llama"])
 	rng := rand.New(rand.NewPCG(1, 6))
 	const module, rank = "model.layers.0.self_attn.q_proj", 2
-	integers := func(rows, cols int) factor {
-		x := factor{rows, cols, make([]float32, rows*cols)}
-		for i := range x.data {
-			x.data[i] = float32(rng.IntN(9) - 4)
+	integers := func(rows, cols int) *model.Matrix {
+		x := &model.Matrix{Rows: rows, Cols: cols, Data: make([]float32, rows*cols)}
+		for i := range x.Data {
+			x.Data[i] = float32(rng.IntN(9) - 4)
 		}
 		return x
 	}
 	w, a, b := integers(tinyHeads*tinyDim, tinyHidden), integers(rank, tinyHidden), integers(tinyHeads*tinyDim, rank)
-	f := model.Factors{Module: module, Rows: w.rows, Cols: w.cols, Rank: rank, Scale: 1, A: a.data, B: b.data}
+	f := model.Factors{Module: module, Rows: w.Rows, Cols: w.Cols, Rank: rank, Scale: 1, A: a.Data, B: b.Data}
 	raw := func(path string, tensors []Tensor, name string) []byte {
 		data := ggufRead(t, path)
 		at := int64(len(data))
@@ -150,7 +150,7 @@ func TestAdapterRows(t *testing.T) {
 	const name = "blk.0.attn_q.weight"
 	half := func(weights model.Weights) []float32 {
 		path, res := ggufWrite(t, source, model.Variant{module: {Name: "x", Weights: Merged{weights}}}, GGUFOptions{Dense: "f16"})
-		x := make([]float32, w.rows*w.cols)
+		x := make([]float32, w.Rows*w.Cols)
 		for i, bytes := 0, raw(path, res.Tensors, name); i < len(x); i++ {
 			x[i] = float16.DecodeF16(binary.LittleEndian.Uint16(bytes[2*i:]))
 		}
@@ -171,10 +171,10 @@ func TestAdapterRows(t *testing.T) {
 	}
 	inFile := model.Factors{Rank: rank, Scale: 1, A: single(name + ".lora_a"), B: single(name + ".lora_b")}
 	base := half(w)
-	if slices.Equal(base, w.data) {
+	if slices.Equal(base, w.Data) {
 		t.Error("the rows of the model are not permuted")
 	}
-	if got := added(factor{w.rows, w.cols, base}, inFile); !slices.Equal(got.data, half(added(w, f))) {
+	if got := added(&model.Matrix{Rows: w.Rows, Cols: w.Cols, Data: base}, inFile); !slices.Equal(got.Data, half(added(w, f))) {
 		t.Error("rows of the model and of the adapter are in different orders")
 	}
 }

@@ -28,14 +28,7 @@ type unitSize struct {
 // candidate, and does not read its weights. A tied head is a unit only with o.Untied, or if the
 // candidate gives it a level of its own.
 func GGUFBytes(ck *model.Checkpoint, cand model.Variant, o GGUFOptions) (GGUFSizes, error) {
-	var parts []*file
-	var err error
-	if ck.Config().Listed() {
-		parts, err = sourceParts(ck, replacements(cand), o)
-	} else {
-		parts = make([]*file, 1)
-		parts[0], err = plan(ck, cand, o)
-	}
+	parts, err := layOut(ck, cand, o)
 	if err != nil {
 		return GGUFSizes{}, err
 	}

@@ -123,20 +123,3 @@ func (v vector) write(w io.Writer, _ packed.GGMLType) (bool, error) {
 	_, err = w.Write(b)
 	return false, err
 }
-
-// zeros is a number of zero bytes.
-type zeros int64
-
-func (z zeros) write(w io.Writer, _ packed.GGMLType) (bool, error) {
-	_, err := w.Write(make([]byte, z))
-	return false, err
-}
-
-// ones returns the weights of a norm that only normalises.
-func ones(n int) vector {
-	v := make(vector, n)
-	for i := range v {
-		v[i] = 1
-	}
-	return v
-}

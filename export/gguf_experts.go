@@ -29,10 +29,7 @@ func FewerExperts(path string, ck *model.Checkpoint, keep map[int][]int, o GGUFO
 // FewerExpertsBytes returns the size of the files that [FewerExperts] writes, or its error.
 func FewerExpertsBytes(ck *model.Checkpoint, keep map[int][]int, o GGUFOptions) (size int64, err error) {
 	parts, err := fewerExperts(ck, keep, o)
-	for _, p := range parts {
-		size += p.size()
-	}
-	return size, err
+	return sizeOf(parts), err
 }
 
 func fewerExperts(ck *model.Checkpoint, keep map[int][]int, o GGUFOptions) ([]*file, error) {

@@ -20,7 +20,7 @@ func (f *file) keys(ck *model.Checkpoint, name string) error {
 	}
 	f.meta.Set("general.architecture", f.arch)
 	f.meta.Set("general.quantization_version", uint32(2))
-	f.meta.Set("general.file_type", uint32(fileTypes[f.mainType()]))
+	f.meta.Set("general.file_type", fileTypes[f.mainType()])
 	if f.arch == model.GGUFDeci {
 		f.config.WriteDeci(&f.meta)
 	}

@@ -14,10 +14,11 @@ func PlainGGUF(path string, ck *model.Checkpoint, kind packed.GGMLType) (GGUFRes
 	if err := CheckVacant(path); err != nil {
 		return GGUFResult{}, err
 	}
-	f, err := plainFile(ck)
+	parts, err := layOut(ck, nil, GGUFOptions{})
 	if err != nil {
 		return GGUFResult{}, err
 	}
+	f := join(parts)
 	for _, t := range f.tensors {
 		if t.unit == "" {
 			if _, ok := t.content.(floatRows); ok { // embeddings of positions, which are small
@@ -60,16 +61,4 @@ func AppendQ8(b []byte, row []float32) ([]byte, error) {
 		return b, err
 	}
 	return append(b, made.(*packed.GGML).Data()...), nil
-}
-
-// plainFile lays out the file of a model without levels, in one part.
-func plainFile(ck *model.Checkpoint) (*file, error) {
-	if !ck.Config().Listed() {
-		return plan(ck, nil, GGUFOptions{})
-	}
-	parts, err := sourceParts(ck, nil, GGUFOptions{})
-	if err != nil {
-		return nil, err
-	}
-	return join(parts), nil
 }

@@ -2,6 +2,7 @@ package export
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -91,24 +92,25 @@ func plan(ck *model.Checkpoint, cand model.Variant, o GGUFOptions) (*file, error
 
 // check returns an error if the candidate has a unit that the model does not have.
 func (p *planner) check() error {
-	c := p.file.source
-	known := map[string]bool{c.OwnHeadUnit(): true}
+	known := knownUnits(p.file.source)
+	for _, unit := range slices.Sorted(maps.Keys(p.cand)) {
+		if !known[unit] && unit != p.file.source.OwnHeadUnit() {
+			return fmt.Errorf("export: the model has no linear module or sub-block %q", unit)
+		}
+	}
+	return nil
+}
+
+// knownUnits returns the matrices and the sub-blocks of a model as a set.
+func knownUnits(c model.Config) map[string]bool {
+	known := map[string]bool{}
 	for _, m := range c.Matrices() {
 		known[m.Name] = true
 	}
 	for _, unit := range c.SubBlocks() {
 		known[unit] = true
 	}
-	var unknown []string
-	for unit := range p.cand {
-		if !known[unit] {
-			unknown = append(unknown, unit)
-		}
-	}
-	if len(unknown) > 0 {
-		return fmt.Errorf("export: the model has no linear module or sub-block %q", slices.Min(unknown))
-	}
-	return nil
+	return known
 }
 
 // untied reports whether a tied head needs a tensor of its own, because the candidate gives it
@@ -269,9 +271,9 @@ func (p *planner) plain(t *tensor, w model.Weights, rows order) {
 func (p *planner) placeholders() {
 	for _, t := range p.file.config.DeciPlaceholders() {
 		if len(t.Shape) == 1 {
-			p.add(&tensor{name: t.Name, shape: t.Shape, content: ones(t.Shape[0])})
+			p.add(&tensor{name: t.Name, shape: t.Shape, content: slices.Repeat(vector{1}, t.Shape[0])})
 		} else {
-			p.add(&tensor{name: t.Name, shape: t.Shape, kind: packed.F16, content: zeros(2 * t.Shape[0] * t.Shape[1])})
+			p.add(&tensor{name: t.Name, shape: t.Shape, kind: packed.F16, content: make(asStored, 2*t.Shape[0]*t.Shape[1])})
 		}
 	}
 }

@@ -33,22 +33,11 @@ func RoundGGUF(path string, ck *model.Checkpoint, levels level.Assignment, o GGU
 	return createAll(path, parts, o.Progress)
 }
 
-// createAll writes the files of a model, one or several.
-func createAll(path string, parts []*file, progress func(done, total int64) error) (GGUFResult, error) {
-	if len(parts) == 1 {
-		return parts[0].create(path, progress)
-	}
-	return parts[0].createParts(path, parts, progress)
-}
-
 // RoundedBytes returns the size of the files that [RoundGGUF] writes, or its error for levels that
 // the model cannot have.
 func RoundedBytes(ck *model.Checkpoint, levels level.Assignment, o GGUFOptions) (size int64, err error) {
 	parts, err := sourceParts(ck, roundings(ck, levels), o)
-	for _, p := range parts {
-		size += p.size()
-	}
-	return size, err
+	return sizeOf(parts), err
 }
 
 // change gives a matrix of a GGUF file another content.
@@ -131,7 +120,7 @@ func sourceParts(ck *model.Checkpoint, changes map[string]change, o GGUFOptions)
 	}
 	if len(changes) > 0 || ck.GGUFPath() == "" {
 		parts[0].meta.Set("general.quantization_version", uint32(2))
-		parts[0].meta.Set("general.file_type", uint32(fileTypes[whole.mainType()]))
+		parts[0].meta.Set("general.file_type", fileTypes[whole.mainType()])
 	}
 	if o.Within > 0 && ck.GGUFPath() == "" && parts[0].size() > o.Within {
 		parts[0].shorten(o.Within)

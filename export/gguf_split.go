@@ -47,16 +47,27 @@ func (f *file) split(limit int64) []*file {
 	return parts
 }
 
-// createParts writes the parts of a model beside path. After an error none is left.
-func (f *file) createParts(path string, parts []*file, progress func(done, total int64) error) (res GGUFResult, err error) {
-	prefix, total := strings.TrimSuffix(path, ".gguf"), int64(0)
+// sizeOf returns the size of all parts of a model.
+func sizeOf(parts []*file) (n int64) {
+	for _, p := range parts {
+		n += p.size()
+	}
+	return n
+}
+
+// createAll writes the files of a model: one at path, or several beside it. After an error none is
+// left.
+func createAll(path string, parts []*file, progress func(done, total int64) error) (res GGUFResult, err error) {
+	if len(parts) == 1 {
+		return parts[0].create(path, progress)
+	}
+	prefix, total := strings.TrimSuffix(path, ".gguf"), sizeOf(parts)
 	var paths []string
-	for i, p := range parts {
+	for i := range parts {
 		paths = append(paths, gguf.PartName(prefix, i, len(parts)))
 		if err := CheckVacant(paths[i]); err != nil {
 			return res, err
 		}
-		total += p.size()
 	}
 	if err := durable.CheckSpace(path, total); err != nil {
 		return res, fmt.Errorf("export: %w", err)
@@ -68,7 +79,7 @@ func (f *file) createParts(path string, parts []*file, progress func(done, total
 			}
 		}
 	}()
-	res.Architecture = f.arch
+	res.Architecture = parts[0].arch
 	for i, p := range parts {
 		before := res.Bytes
 		one, err := p.create(paths[i], func(done, _ int64) error {
@@ -84,6 +95,6 @@ func (f *file) createParts(path string, parts []*file, progress func(done, total
 		res.Tensors, res.Rounded = append(res.Tensors, one.Tensors...), append(res.Rounded, one.Rounded...)
 		res.Bytes += one.Bytes
 	}
-	res.Notes = f.notes(len(res.Rounded))
+	res.Notes = parts[0].notes(len(res.Rounded))
 	return res, nil
 }

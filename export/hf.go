@@ -1,6 +1,7 @@
 package export
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -64,7 +65,7 @@ type HFOptions struct {
 
 // HFResult describes a folder that [HuggingFace] has written.
 type HFResult struct {
-	Files       []string // names name in the folder, sorted
+	Files       []string // names in the folder, sorted
 	Bytes       int64    // of all files
 	WeightBytes int64    // of tensors
 	Format      string   // as in quantization_config; FormatDense if there is none
@@ -128,7 +129,7 @@ func (e *hfExport) write(dir, format string, files map[string][]byte, arrays []a
 	total, need := int64(0), int64(0)
 	for _, a := range arrays {
 		total += a.bytes()
-		need += a.stored() + int64(a.room()) // for its entry in the index
+		need += storedBytes(a) + int64(a.room()) // for its entry in the index
 	}
 	for _, data := range files {
 		need += int64(len(data))
@@ -185,15 +186,9 @@ type hfExport struct {
 
 // newHFExport checks the options and lays out the layers.
 func newHFExport(ck *model.Checkpoint, cand model.Variant, o HFOptions) (*hfExport, error) {
-	if o.Format == "" {
-		o.Format = FormatDense
-	}
-	if o.Runtime == "" {
-		o.Runtime = RuntimeTransformers
-	}
-	if o.ShardBytes == 0 {
-		o.ShardBytes = defaultShard
-	}
+	o.Format = cmp.Or(o.Format, FormatDense)
+	o.Runtime = cmp.Or(o.Runtime, RuntimeTransformers)
+	o.ShardBytes = cmp.Or(o.ShardBytes, defaultShard)
 	switch {
 	case o.Format != FormatDense && o.Format != FormatCompressed:
 		return nil, fmt.Errorf("unknown format %q, want %s or %s", o.Format, FormatDense, FormatCompressed)

@@ -1,10 +1,8 @@
 package export
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
@@ -38,25 +36,19 @@ func (e *hfExport) cacheArrays() (list []array) {
 	}
 	for _, l := range e.layers {
 		of, peaks := e.folder.SubBlock(l.to, model.Attention), e.options.Cache[l.from]
-		for _, s := range []struct {
-			name  string
-			peaks []float32
-		}{{"k", peaks.Keys}, {"v", peaks.Values}} {
-			scale := binary.LittleEndian.AppendUint32(nil, math.Float32bits(packed.ScaleE4M3(s.peaks)))
-			list = append(list, array{name: of + "." + s.name + "_scale", dtype: "F32", shape: []int{1}, write: writeBytes(scale)})
+		scale := func(name string, peaks []float32) array {
+			return array{name: of + name, dtype: "F32", shape: []int{1}, write: writeFloats([]float32{packed.ScaleE4M3(peaks)})}
 		}
+		list = append(list, scale(".k_scale", peaks.Keys), scale(".v_scale", peaks.Values))
 	}
 	return list
 }
 
 // hfCacheBytes returns the size of the scales of a cache in FP8 in model.safetensors.
-func hfCacheBytes(c model.Config) (n int64) {
+func hfCacheBytes(c model.Config) int64 {
 	e := hfExport{config: c, folder: c, options: HFOptions{Cache: make([]model.CachePeaks, c.Layers)}}
 	for i := range c.Layers {
 		e.layers = append(e.layers, hfLayer{from: i, to: i})
 	}
-	for _, a := range e.cacheArrays() {
-		n += a.stored()
-	}
-	return n
+	return storedBytes(e.cacheArrays()...)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"strings"
 
@@ -28,15 +29,12 @@ func (e *hfExport) files() (map[string][]byte, error) {
 	config, err := e.ck.ReadFile("config.json")
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		if config, err = e.fromGGUF(files); err != nil {
-			return nil, err
-		}
-	case err != nil:
+		config, err = e.fromGGUF(files)
+	case err == nil:
+		err = e.copyCompanions(files)
+	}
+	if err != nil {
 		return nil, err
-	default:
-		if err := e.copyCompanions(files); err != nil {
-			return nil, err
-		}
 	}
 	o, err := ordered.Parse(config)
 	if err != nil {
@@ -48,9 +46,7 @@ func (e *hfExport) files() (map[string][]byte, error) {
 	if files["config.json"], err = o.File(); err != nil {
 		return nil, err
 	}
-	for name, data := range e.options.Files {
-		files[name] = data
-	}
+	maps.Copy(files, e.options.Files)
 	return files, nil
 }
 

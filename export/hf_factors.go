@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/float16"
 	"github.com/paretopress/paretopress/internal/packed"
@@ -19,7 +20,8 @@ func (e *hfExport) foldFactors() {
 		for _, p := range l.parts {
 			for input, together := range p.byInput() {
 				factors := sharedFactors(together)
-				if factors == nil || input > 0 && !allOnes(factors) { // only the first input is a norm
+				scales := slices.ContainsFunc(factors, func(f float32) bool { return f != 1 })
+				if factors == nil || input > 0 && scales { // only the first input is a norm
 					continue
 				}
 				for _, m := range together {
@@ -64,16 +66,6 @@ func sharedFactors(modules []*hfModule) []float32 {
 		}
 	}
 	return factors
-}
-
-// allOnes reports whether no factor changes anything.
-func allOnes(factors []float32) bool {
-	for _, f := range factors {
-		if f != 1 {
-			return false
-		}
-	}
-	return true
 }
 
 // norm returns a norm of the folder; that before a sub-block takes over factors. p is the sub-block that

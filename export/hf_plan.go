@@ -32,7 +32,7 @@ type hfModule struct {
 	level        string        // name of the level; empty: as in the checkpoint
 	// activations says that the level was evaluated with its inputs rounded to 8 bits.
 	activations bool
-	scheme      int // 1 + index into hfExport.schemes; 0: not compressed
+	scheme      scheme
 }
 
 // whole returns the configuration with the sub-blocks that the model lacks.

@@ -72,7 +72,7 @@ func HFPlan(ck *model.Checkpoint, cand model.Variant, o HFOptions) (int64, error
 
 // Dense returns the size of a module that is not compressed.
 func (s HFSizes) Dense(m model.Module) int64 {
-	return array{name: m.Name + ".weight", dtype: s.dtype, shape: []int{m.Rows, m.Cols}}.stored()
+	return storedBytes(array{name: m.Name + ".weight", dtype: s.dtype, shape: []int{m.Rows, m.Cols}})
 }
 
 // Integers returns the size of a module in groups of integers, whose inputs are rounded to 8 bits or
@@ -110,11 +110,8 @@ func (s HFSizes) FourBit(m model.Module, kind string) (int64, error) {
 	return s.compressed(m, scheme), nil
 }
 
-func (s HFSizes) compressed(m model.Module, c scheme) (n int64) {
-	for _, a := range compressedShapes(m.Name, m.Rows, m.Cols, c) {
-		n += a.stored()
-	}
-	return n
+func (s HFSizes) compressed(m model.Module, c scheme) int64 {
+	return storedBytes(compressedShapes(m.Name, m.Rows, m.Cols, c)...)
 }
 
 // FusedName returns the runtime's name of the matrix into which it fuses a module with others,

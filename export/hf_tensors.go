@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/float16"
-	"github.com/paretopress/paretopress/model"
 )
 
 // chunk is the number of weights to decode at a time.
@@ -27,8 +27,9 @@ func (e *hfExport) arrays() []array {
 	for i, br := range c.Branches() {
 		l := e.layers[br.Block]
 		p := l.parts[i%len(l.parts)]
-		for _, name := range append([]string{br.Norm, br.QNorm, br.KNorm}, names(br.Modules)...) {
-			parts[name] = p
+		parts[br.Norm], parts[br.QNorm], parts[br.KNorm] = p, p, p
+		for _, m := range br.Modules {
+			parts[m.Name] = p
 		}
 	}
 	var list []array
@@ -39,7 +40,7 @@ func (e *hfExport) arrays() []array {
 		switch {
 		case name == c.EmbeddingUnit() || name == c.OwnHeadUnit():
 			list = append(list, e.unit(name, t.Shape))
-			e.addModule(name, name, e.cand[name].Name, e.options.Dtype, list[len(list)-1:])
+			e.addModule(HFModule{Unit: name, Name: name, Level: e.cand[name].Name, Type: e.options.Dtype}, list[len(list)-1])
 		case m != nil && bias:
 			list = append(list, e.bias(m, p.dropped))
 		case m != nil:
@@ -51,33 +52,22 @@ func (e *hfExport) arrays() []array {
 	return append(list, e.cacheArrays()...)
 }
 
-// names lists the names of modules.
-func names(modules []model.Module) (list []string) {
-	for _, m := range modules {
-		list = append(list, m.Name)
-	}
-	return list
-}
-
 // stored returns the tensors of a linear module except its bias, and adds it to the result.
 func (e *hfExport) stored(m *hfModule, dropped bool) []array {
 	arrays := e.module(m)
-	form, activations, unit := e.options.Dtype, false, m.unit
-	if m.scheme > 0 {
-		s := e.schemes[m.scheme-1]
-		form, activations = s.String(), s.activations
+	about := HFModule{Unit: m.unit, Name: m.Name, Level: m.level, Type: e.options.Dtype, Activations: m.scheme.activations}
+	if m.scheme != uncompressed {
+		about.Type = m.scheme.String()
 	}
 	if dropped {
-		unit = ""
+		about.Unit = ""
 	}
-	e.addModule(unit, m.Name, m.level, form, arrays)
-	e.result.Modules[len(e.result.Modules)-1].Activations = activations
+	e.addModule(about, arrays...)
 	return arrays
 }
 
-// addModule adds a module to the modules of the result.
-func (e *hfExport) addModule(unit, name, level, stored string, arrays []array) {
-	m := HFModule{Unit: unit, Name: name, Level: level, Type: stored}
+// addModule adds a module to the modules of the result, with the size of its tensors.
+func (e *hfExport) addModule(m HFModule, arrays ...array) {
 	for _, a := range arrays {
 		m.Bytes += a.bytes()
 	}
@@ -110,8 +100,8 @@ func (e *hfExport) module(m *hfModule) []array {
 	switch {
 	case m.levels == nil:
 		return []array{e.zeros(m.Name+".weight", shape)}
-	case m.scheme > 0:
-		return compressedArrays(m.Name, m.levels, e.schemes[m.scheme-1])
+	case m.scheme != uncompressed:
+		return compressedArrays(m.Name, m.levels, m.scheme)
 	case m.level != "":
 		return []array{e.dense(m.Name+".weight", shape, m.levels.DecodeRows)}
 	}
@@ -235,7 +225,7 @@ func (e *hfExport) noteRounding() {
 	if r.Changed > 0 {
 		e.note("%d values were rounded to %s, by up to %.2g of the largest value of their tensor", r.Changed, r.Dtype, r.MaxError)
 	}
-	if r.Dtype == "BF16" && r.Format != FormatDense && strings.Contains(r.Format+e.formats(), formatPacked) {
+	if r.Dtype == "BF16" && slices.ContainsFunc(e.schemes, func(s scheme) bool { return s.format == formatPacked }) {
 		e.note("scales of packed levels are F16 numbers: a runtime that computes in BF16 rounds them to 8 bits")
 	}
 }

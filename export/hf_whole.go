@@ -14,14 +14,7 @@ import (
 
 // planWhole checks that such a folder can hold the candidate.
 func (e *hfExport) planWhole() error {
-	c := e.config
-	known := map[string]bool{}
-	for _, m := range c.Matrices() {
-		known[m.Name] = true
-	}
-	for _, unit := range c.SubBlocks() {
-		known[unit] = true
-	}
+	c, known := e.config, knownUnits(e.config)
 	small := false // levels save something elsewhere
 	for _, unit := range slices.Sorted(maps.Keys(e.cand)) {
 		if !known[unit] {
@@ -114,7 +107,7 @@ func (e *hfExport) wholeArrays() []array {
 		}
 		a := e.dense(stored.Name, shape, decode)
 		if list = append(list, a); matrix && len(t.Shape) == 2 && t.Name != c.PositionTensor() {
-			e.addModule(unit, strings.TrimSuffix(stored.Name, ".weight"), level.Name, e.options.Dtype, list[len(list)-1:])
+			e.addModule(HFModule{Unit: unit, Name: strings.TrimSuffix(stored.Name, ".weight"), Level: level.Name, Type: e.options.Dtype}, a)
 		}
 	}
 	return list

@@ -146,7 +146,7 @@ func (e mlxExport) arrays(cand model.Variant, simulated bool) (list []array, qua
 			list = append(list, e.plain(t))
 		}
 		if t.Unit != "" {
-			e.addModule(t.Unit, module, level.Name, stored, list[first:])
+			e.addModule(HFModule{Unit: t.Unit, Name: module, Level: level.Name, Type: stored}, list[first:]...)
 		}
 	}
 	if modules == nil {

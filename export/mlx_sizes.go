@@ -29,7 +29,7 @@ func MLXBytes(ck *model.Checkpoint) (MLXSizes, error) {
 	s := MLXSizes{Fixed: fileBytes(nil), export: e, units: map[string][]model.MLXTensor{}}
 	for _, t := range e.Tensors {
 		if t.Unit == "" {
-			s.Fixed += e.plain(t).stored()
+			s.Fixed += storedBytes(e.plain(t))
 		} else {
 			s.units[t.Unit] = append(s.units[t.Unit], t)
 		}
@@ -52,7 +52,7 @@ func (s MLXSizes) Layout(name string) (packed.AffineLayout, error) {
 // Dense returns the size of a unit in 16 bits.
 func (s MLXSizes) Dense(unit string) (n int64) {
 	for _, t := range s.units[unit] {
-		n += s.export.plain(t).stored()
+		n += storedBytes(s.export.plain(t))
 	}
 	return n
 }
@@ -63,9 +63,7 @@ func (s MLXSizes) Unit(unit string, l packed.AffineLayout) (n int64, err error) 
 		if err := s.export.fits(t, l); err != nil {
 			return 0, fmt.Errorf("export: %s: %w", unit, err)
 		}
-		for _, a := range affineArrays(t, l) {
-			n += a.stored()
-		}
+		n += storedBytes(affineArrays(t, l)...)
 	}
 	return n, nil
 }
@@ -90,8 +88,7 @@ func presetBits(preset string, c model.Config, name string, block, cols int) (bi
 	var high int
 	if _, err := fmt.Sscanf(preset, "mixed_%d_%d", &bits, &high); err == nil {
 		layers := c.Layers - min(1, len(c.MTP()))
-		eighth := layers / 8
-		if is("lm_head") || is("v_proj", "down_proj") && (block < eighth || block >= 7*layers/8 || (block-eighth)%3 == 2) {
+		if is("lm_head") || is("v_proj", "down_proj") && favoured(layers, block) {
 			return high
 		}
 		return bits

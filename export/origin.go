@@ -177,10 +177,5 @@ func (o Origin) metadata(format string, tuned bool) []byte {
 }
 
 func contains(list []string, word string) bool {
-	for _, w := range list {
-		if strings.EqualFold(w, word) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(list, func(w string) bool { return strings.EqualFold(w, word) })
 }

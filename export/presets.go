@@ -137,52 +137,47 @@ func always(t packed.GGMLType) chooser {
 	return func(model.Config, int) packed.GGMLType { return t }
 }
 
+// when returns the type then for the blocks of which a condition holds, and rest for the others.
+func when(holds func(c model.Config, block int) bool, then, rest packed.GGMLType) chooser {
+	return func(c model.Config, block int) packed.GGMLType {
+		if holds(c, block) {
+			return then
+		}
+		return rest
+	}
+}
+
 // grouped returns the type few if at least four query heads share a value head, else many.
 func grouped(few, many packed.GGMLType) chooser {
-	return func(c model.Config, _ int) packed.GGMLType {
-		if c.Sharing() >= 4 {
-			return few
-		}
-		return many
-	}
+	return when(func(c model.Config, _ int) bool { return c.Sharing() >= 4 }, few, many)
 }
 
 // first returns the type early for the first n blocks.
 func first(n int, early, rest packed.GGMLType) chooser {
-	return func(_ model.Config, block int) packed.GGMLType {
-		if block < n {
-			return early
-		}
-		return rest
-	}
+	return when(func(_ model.Config, block int) bool { return block < n }, early, rest)
 }
 
 // share returns the type early for the first of n parts of the blocks.
 func share(n int, early, rest packed.GGMLType) chooser {
-	return func(c model.Config, block int) packed.GGMLType { return first(c.Layers/n, early, rest)(c, block) }
+	return when(func(c model.Config, block int) bool { return block < c.Layers/n }, early, rest)
 }
 
-// spread returns the type more for the first and the last eighth of the blocks, and for every third
-// between them.
+// spread returns the type more for the blocks that are favoured.
 func spread(more, rest packed.GGMLType) chooser {
-	return func(c model.Config, block int) packed.GGMLType {
-		eighth := c.Layers / 8
-		if block < eighth || block >= 7*c.Layers/8 || (block-eighth)%3 == 2 {
-			return more
-		}
-		return rest
-	}
+	return when(func(c model.Config, block int) bool { return favoured(c.Layers, block) }, more, rest)
 }
 
-// middle returns the type rest for the first and the last eighth of the blocks, less between them.
+// middle returns the type rest for the outer blocks, less between them.
 func middle(less, rest packed.GGMLType) chooser {
-	return func(c model.Config, block int) packed.GGMLType {
-		if block < c.Layers/8 || block >= 7*c.Layers/8 {
-			return rest
-		}
-		return less
-	}
+	return when(func(c model.Config, block int) bool { return outer(c.Layers, block) }, rest, less)
 }
+
+// outer reports whether a block is in the first or the last eighth of the layers.
+func outer(layers, block int) bool { return block < layers/8 || block >= 7*layers/8 }
+
+// favoured reports whether the mixes of llama.cpp and of MLX give a block more bits: the outer
+// blocks, and every third between them.
+func favoured(layers, block int) bool { return outer(layers, block) || (block-layers/8)%3 == 2 }
 
 // choose returns the type that the preset has for a matrix of any shape.
 func (p preset) choose(c model.Config, m model.Module) packed.GGMLType {

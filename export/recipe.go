@@ -50,7 +50,7 @@ func Recipe(c model.Config, assigned level.Assignment) ([]byte, error) {
 	for _, m := range c.Modules() {
 		cols[m.Name] = m.Cols
 	}
-	used := map[string][]string{} // level → units
+	levelOf := map[string]string{} // by unit; "" for those that are dense
 	levels := map[string]recipeLevel{}
 	for _, unit := range slices.Sorted(maps.Keys(assigned)) {
 		l, err := newRecipeLevel(assigned[unit])
@@ -63,19 +63,11 @@ func Recipe(c model.Config, assigned level.Assignment) ([]byte, error) {
 		case l.weights.Group != nil && cols[unit]%*l.weights.Group != 0:
 			return nil, fmt.Errorf("export: level %s of %s: groups of %d do not divide its %d columns, as llm-compressor requires", name, unit, *l.weights.Group, cols[unit])
 		}
-		levels[name] = l
-		used[name] = append(used[name], unit)
+		levels[name], levelOf[unit] = l, name
 	}
-	targets := func(in func(unit string) bool) []string {
-		set := map[string]bool{}
-		for _, m := range whole(c).Modules() {
-			set[m.Name] = in(m.Name)
-		}
-		return moduleTargets(c, set)
+	targets := func(level string) []string {
+		return moduleTargets(c, func(module string) bool { return levelOf[module] == level })
 	}
-	ignore := targets(func(unit string) bool {
-		return !slices.ContainsFunc(slices.Collect(maps.Values(used)), func(units []string) bool { return slices.Contains(units, unit) })
-	})
 	var b bytes.Buffer
 	names := slices.Sorted(maps.Keys(levels))
 	sparse := 0
@@ -87,7 +79,7 @@ func Recipe(c model.Config, assigned level.Assignment) ([]byte, error) {
 				modifier, options = "WandaPruningModifier", ""
 			}
 			fmt.Fprintf(&b, "sparse_%d_stage:\n  sparse_modifiers:\n    %s:\n      sparsity: %s\n      mask_structure: '%s'\n%s", sparse, modifier, l.sparsity, l.mask, options)
-			list(&b, "      ", "targets", targets(func(unit string) bool { return slices.Contains(used[name], unit) }))
+			list(&b, "      ", "targets", targets(name))
 		}
 	}
 	for _, q := range quantizers {
@@ -99,11 +91,11 @@ func Recipe(c model.Config, assigned level.Assignment) ([]byte, error) {
 			}
 			if group == 0 {
 				fmt.Fprintf(&b, "%s_stage:\n  %s_modifiers:\n    %s:\n%s", q.stage, q.stage, q.modifier, q.options)
-				list(&b, "      ", "ignore", append(slices.Clone(ignore), "lm_head"))
+				list(&b, "      ", "ignore", append(targets(""), "lm_head"))
 				b.WriteString("      config_groups:\n")
 			}
 			fmt.Fprintf(&b, "        group_%d:\n", group)
-			list(&b, "          ", "targets", targets(func(unit string) bool { return slices.Contains(used[name], unit) }))
+			list(&b, "          ", "targets", targets(name))
 			size := "null"
 			if l.weights.Group != nil {
 				size = strconv.Itoa(*l.weights.Group)
@@ -133,13 +125,7 @@ func list(b *bytes.Buffer, indent, key string, values []string) {
 // newRecipeLevel converts a level to llm-compressor's terms.
 func newRecipeLevel(l level.Level) (recipeLevel, error) {
 	layout, integers := l.Integers()
-	w := weightsJSON{Bits: layout.Bits, Type: "int", Symmetric: layout.Symmetric, Strategy: "channel"}
-	if layout.Group > 0 {
-		w.Strategy, w.Group = "group", &layout.Group
-	}
-	if l.FP8() {
-		w.Type = "float"
-	}
+	w := weightsOf(layout.Bits, layout.Group, layout.Symmetric, l.FP8())
 	out := recipeLevel{method: l.Method().Name, weights: w, inputs: l.RoundsInputs()}
 	switch {
 	case l.Narrower():

@@ -95,17 +95,16 @@ func safetensorsHeader(format string, arrays []array) []byte {
 // room returns the space for the array's entry in a header.
 func (a array) room() int { return a.entry().MaxHeaderBytes() }
 
-// stored returns what the array adds to the size of its file.
-func (a array) stored() int64 { return int64(a.room()) + a.bytes() }
-
-// fileBytes returns the size of a file of arrays.
-func fileBytes(arrays []array) int64 {
-	n := int64(8 + headerRoom)
+// storedBytes returns what arrays add to the size of their file.
+func storedBytes(arrays ...array) (n int64) {
 	for _, a := range arrays {
-		n += a.stored()
+		n += int64(a.room()) + a.bytes()
 	}
 	return n
 }
+
+// fileBytes returns the size of a file of arrays.
+func fileBytes(arrays []array) int64 { return 8 + headerRoom + storedBytes(arrays...) }
 
 // writeSafetensors writes one file.
 func writeSafetensors(path, format string, arrays []array, done func(int64) error) (err error) {
@@ -135,16 +134,4 @@ func writeSafetensors(path, format string, arrays []array, done func(int64) erro
 		}
 	}
 	return w.w.Flush()
-}
-
-// counter counts the bytes written.
-type counter struct {
-	w *bufio.Writer
-	n int64
-}
-
-func (c *counter) Write(p []byte) (int, error) {
-	n, err := c.w.Write(p)
-	c.n += int64(n)
-	return n, err
 }
