@@ -1,6 +1,7 @@
 package tokenizer
 
 import (
+	"strings"
 	"unicode"
 	"unicode/utf8"
 )
@@ -92,23 +93,10 @@ func (m *matcher) split(s string, token func(id int32), rest func(string)) {
 			}
 		}
 		if t.lstrip {
-			for from > done {
-				r, n := utf8.DecodeLastRuneInString(s[:from])
-				if !unicode.IsSpace(r) {
-					break
-				}
-				from -= n
-			}
-			from = max(from, done)
+			from = done + len(strings.TrimRightFunc(s[done:max(from, done)], unicode.IsSpace))
 		}
 		if t.rstrip {
-			for to < len(s) {
-				r, n := utf8.DecodeRuneInString(s[to:])
-				if !unicode.IsSpace(r) {
-					break
-				}
-				to += n
-			}
+			to += runOf(s[to:], unicode.IsSpace, true)
 		}
 		if done < from {
 			rest(s[done:from])

@@ -52,16 +52,8 @@ func upperLower(s string) int {
 			last = upper
 		}
 	}
-	end := upper
-	for end < len(s) {
-		r, n := utf8.DecodeRuneInString(s[end:])
-		if _, v := cases(r); !v {
-			break
-		}
-		end += n
-	}
-	if end > upper {
-		return end
+	if lower := runOf(s[upper:], func(r rune) bool { _, v := cases(r); return v }, true); lower > 0 {
+		return upper + lower
 	}
 	return last // backtracking: the last character moves from [U]* to [V]+
 }

@@ -45,6 +45,18 @@ func (t *Folder) read(name string) ([]byte, error) {
 	return data, err
 }
 
+// decode reads a JSON file into v, which stays as it is if the file does not exist.
+func (t *Folder) decode(name string, v any) error {
+	data, err := t.read(name)
+	if err != nil || data == nil {
+		return err
+	}
+	if err := json.Unmarshal(data, v); err != nil {
+		return fmt.Errorf("%s: %w", name, fault.Malformed("%v", err))
+	}
+	return nil
+}
+
 // parse reads tokenizer.json, or what stands for it, without the added tokens that have no
 // embedding: Gemma's for pictures comes after all others, and models of text lack its row. It
 // returns nil if the folder has a tokenizer.model instead. name is the file's name, for errors.
@@ -204,15 +216,9 @@ func (t *Folder) piecesVocabulary(m *spmModel, cfg settings) (*Vocabulary, error
 	for id := len(v.Tokens); id < rows; id++ {
 		v.Tokens = append(v.Tokens, padToken(id))
 	}
-	data, err := t.read("added_tokens.json")
-	if err != nil {
-		return nil, err
-	}
 	var added map[string]int
-	if data != nil {
-		if err := json.Unmarshal(data, &added); err != nil {
-			return nil, fmt.Errorf("added_tokens.json: %w", fault.Malformed("%v", err))
-		}
+	if err := t.decode("added_tokens.json", &added); err != nil {
+		return nil, err
 	}
 	for _, text := range slices.Sorted(maps.Keys(added)) {
 		if id := added[text]; id >= 0 && id < rows { // others have no embedding

@@ -58,12 +58,7 @@ func (n normalizer) removes(text string) bool {
 
 // isNFC reports whether the normalizer consists only of NFC.
 func (n normalizer) isNFC() bool {
-	for _, step := range n {
-		if !step.nfc {
-			return false
-		}
-	}
-	return len(n) > 0
+	return len(n) > 0 && !slices.ContainsFunc(n, func(step normalStep) bool { return !step.nfc })
 }
 
 // spmNormalizer returns SentencePiece's normalizer as in llama.cpp and older files of Hugging Face:

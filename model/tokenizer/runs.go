@@ -1,35 +1,22 @@
 package tokenizer
 
 import (
+	"cmp"
+	"strings"
 	"unicode"
 	"unicode/utf8"
 )
 
 // nextLineEnd makes every \r and every \n a separate word.
 func nextLineEnd(s string) int {
-	for i := range len(s) {
-		if s[i] == '\r' || s[i] == '\n' {
-			return max(i, 1)
-		}
+	if i := strings.IndexAny(s, "\r\n"); i >= 0 {
+		return max(i, 1)
 	}
 	return len(s)
 }
 
 // nextTrail scans \s+ at the end of s, and the text before it.
-func nextTrail(s string) int {
-	n := len(s)
-	for n > 0 {
-		r, size := utf8.DecodeLastRuneInString(s[:n])
-		if !unicode.IsSpace(r) {
-			break
-		}
-		n -= size
-	}
-	if n == 0 {
-		return len(s)
-	}
-	return n
-}
+func nextTrail(s string) int { return cmp.Or(len(strings.TrimRightFunc(s, unicode.IsSpace)), len(s)) }
 
 // nextCJK scans ideographs, other letters between U+0800 and U+9FA5, and Hangul.
 func nextCJK(s string) int {

@@ -1,9 +1,10 @@
 package tokenizer
 
 import (
-	"encoding/binary"
 	"math"
 	"unicode/utf8"
+
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/paretopress/paretopress/internal/fault"
 )
@@ -128,55 +129,33 @@ type protoValue struct {
 //
 // https://protobuf.dev/programming-guides/encoding/
 func protoFields(data []byte, f func(field int, v protoValue) error) error {
-	varint := func() (uint64, bool) {
-		x, n := binary.Uvarint(data)
-		if n <= 0 {
-			return 0, false
-		}
-		data = data[n:]
-		return x, true
-	}
-	take := func(n uint64) ([]byte, bool) {
-		if n > uint64(len(data)) {
-			return nil, false
-		}
-		b := data[:n]
-		data = data[n:]
-		return b, true
-	}
 	for len(data) > 0 {
-		tag, ok := varint()
-		if !ok || tag>>3 == 0 || tag>>3 > math.MaxInt32 {
+		field, wire, n := protowire.ConsumeTag(data)
+		if n < 0 {
 			return fault.Malformed("not a SentencePiece model: no tag of a field where one should be")
 		}
 		var v protoValue
-		switch tag & 7 {
-		case 0:
-			v.number, ok = varint()
-		case 1:
-			var b []byte
-			if b, ok = take(8); ok {
-				v.number = binary.LittleEndian.Uint64(b)
-			}
-		case 2:
-			var n uint64
-			if n, ok = varint(); ok {
-				v.bytes, ok = take(n)
-			}
-		case 5:
-			var b []byte
-			if b, ok = take(4); ok {
-				v.number = uint64(binary.LittleEndian.Uint32(b))
-			}
+		switch data = data[n:]; wire {
+		case protowire.VarintType:
+			v.number, n = protowire.ConsumeVarint(data)
+		case protowire.Fixed64Type:
+			v.number, n = protowire.ConsumeFixed64(data)
+		case protowire.BytesType:
+			v.bytes, n = protowire.ConsumeBytes(data)
+		case protowire.Fixed32Type:
+			var x uint32
+			x, n = protowire.ConsumeFixed32(data)
+			v.number = uint64(x)
 		default:
-			return fault.Malformed("not a SentencePiece model: a field of wire type %d", tag&7)
+			return fault.Malformed("not a SentencePiece model: a field of wire type %d", wire)
 		}
-		if !ok {
-			return fault.Malformed("not a SentencePiece model: field %d does not end (truncated?)", tag>>3)
+		if n < 0 {
+			return fault.Malformed("not a SentencePiece model: field %d does not end (truncated?)", field)
 		}
-		if err := f(int(tag>>3), v); err != nil {
+		if err := f(int(field), v); err != nil {
 			return err
 		}
+		data = data[n:]
 	}
 	return nil
 }

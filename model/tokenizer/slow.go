@@ -1,6 +1,7 @@
 package tokenizer
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -62,7 +63,7 @@ func (t *Folder) slow(vocab []byte) ([]byte, error) {
 			merges = append(merges, line)
 		}
 	}
-	added, err := t.slowAdded(vocab, cfg)
+	added, err := t.slowAdded(cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -80,30 +81,16 @@ func (t *Folder) slow(vocab []byte) ([]byte, error) {
 // slowAdded returns the tokens that are matched in the text: the entries of added_tokens_decoder in
 // tokenizer_config.json and of added_tokens.json, and the special tokens, which get the next
 // numbers if the vocabulary lacks them.
-func (t *Folder) slowAdded(vocab []byte, cfg settings) ([]object, error) {
-	var ids, added map[string]int
-	if err := json.Unmarshal(vocab, &ids); err != nil {
-		return nil, fmt.Errorf("vocab.json: %w", fault.Malformed("%v", err))
+func (t *Folder) slowAdded(cfg settings) ([]addedJSON, error) {
+	var ids, added map[string]int64
+	if err := cmp.Or(t.decode("vocab.json", &ids), t.decode("added_tokens.json", &added)); err != nil {
+		return nil, err
 	}
-	if data, ok := t.Files["added_tokens.json"]; ok {
-		if err := json.Unmarshal(data, &added); err != nil {
-			return nil, fmt.Errorf("added_tokens.json: %w", fault.Malformed("%v", err))
-		}
-	}
-	type token struct {
-		ID         int    `json:"id"`
-		Content    string `json:"content"`
-		SingleWord bool   `json:"single_word"`
-		LStrip     bool   `json:"lstrip"`
-		RStrip     bool   `json:"rstrip"`
-		Normalized bool   `json:"normalized"`
-		Special    bool   `json:"special"`
-	}
-	list, next := map[string]token{}, len(ids)
+	list, next := map[string]addedJSON{}, int64(len(ids))
 	for text, id := range added {
-		list[text] = token{ID: id, Content: text}
+		list[text] = addedJSON{ID: id, Content: text}
 	}
-	var decoder map[string]token
+	var decoder map[string]addedJSON
 	if raw, ok := cfg["added_tokens_decoder"]; ok {
 		if err := json.Unmarshal(raw, &decoder); err != nil {
 			return nil, fmt.Errorf("tokenizer_config.json: %w", fault.Malformed("added_tokens_decoder: %v", err))
@@ -114,7 +101,7 @@ func (t *Folder) slowAdded(vocab []byte, cfg settings) ([]object, error) {
 		if err != nil {
 			return nil, fmt.Errorf("tokenizer_config.json: %w", fault.Malformed("added_tokens_decoder has the number %q", key))
 		}
-		a.ID = id
+		a.ID = int64(id)
 		list[a.Content] = a
 	}
 	for _, a := range list {
@@ -138,9 +125,5 @@ func (t *Folder) slowAdded(vocab []byte, cfg settings) ([]object, error) {
 			list[text], next = a, max(next, a.ID+1)
 		}
 	}
-	var out []object
-	for _, a := range slices.SortedFunc(maps.Values(list), func(a, b token) int { return a.ID - b.ID }) {
-		out = append(out, object{"id": a.ID, "content": a.Content, "single_word": a.SingleWord, "lstrip": a.LStrip, "rstrip": a.RStrip, "normalized": a.Normalized, "special": a.Special})
-	}
-	return out, nil
+	return slices.SortedFunc(maps.Values(list), func(a, b addedJSON) int { return cmp.Compare(a.ID, b.ID) }), nil
 }

@@ -15,16 +15,9 @@ type settings map[string]json.RawMessage
 
 // settings reads a JSON object from another file of the folder; it is empty if the file does not
 // exist.
-func (t *Folder) settings(name string) (settings, error) {
-	data, err := t.read(name)
-	if err != nil || data == nil {
-		return nil, err
-	}
-	var s settings
-	if err := json.Unmarshal(data, &s); err != nil {
-		return nil, fmt.Errorf("%s: %w", name, fault.Malformed("%v", err))
-	}
-	return s, nil
+func (t *Folder) settings(name string) (s settings, err error) {
+	err = t.decode(name, &s)
+	return s, err
 }
 
 // text returns a string, or the content of a token written as an object.
@@ -131,11 +124,9 @@ func (t *Folder) specials(v *Vocabulary, j *tokenizerJSON, cfg settings) error {
 			*id = n
 		}
 	}
-	for name, add := range map[string]*bool{"bos": &v.AddBOS, "eos": &v.AddEOS} {
-		if decided {
-			break
-		}
-		_ = json.Unmarshal(cfg["add_"+name+"_token"], add) // null has no effect
+	if !decided { // null has no effect
+		_ = json.Unmarshal(cfg["add_bos_token"], &v.AddBOS)
+		_ = json.Unmarshal(cfg["add_eos_token"], &v.AddEOS)
 	}
 	if (t.Arch == "llama" || t.Arch == "mistral") && t.Rows == graniteVocab {
 		v.AddBOS = false

@@ -201,16 +201,10 @@ func others(s, tail string, runX func(string) int) int {
 		skip = 1
 	}
 	if n := runX(s[skip:]); n > 0 {
-		n += skip
-		for n < len(s) && strings.IndexByte(tail, s[n]) >= 0 {
-			n++
-		}
-		return n
+		return len(s) - len(strings.TrimLeft(s[skip+n:], tail))
 	}
-	for n := run(s, classSpace) - 1; n >= 0; n-- { // \s*[\r\n]+ ends at the last line end
-		if s[n] == '\r' || s[n] == '\n' {
-			return n + 1
-		}
+	if n := strings.LastIndexAny(s[:run(s, classSpace)], "\r\n"); n >= 0 { // \s*[\r\n]+ ends at the last line end
+		return n + 1
 	}
 	return spaces(s)
 }
