@@ -73,6 +73,9 @@ func (t Tensor) mapped(change func(float32) float32) Tensor {
 	return a.tensor()
 }
 
+// inF32 returns the same numbers in float32.
+func (t Tensor) inF32() Tensor { return t.mapped(nil) }
+
 // vectorOf returns a tensor of the given numbers.
 func vectorOf(x []float32) Tensor {
 	return Tensor{Shape: []int{len(x)}, Type: "F32", kind: packed.F32, data: appendNumbers(nil, x, packed.F32)}

@@ -1,7 +1,6 @@
 package model
 
 import (
-	"encoding/binary"
 	"encoding/json"
 	"math"
 	"slices"
@@ -67,9 +66,7 @@ func (c *Checkpoint) decompress4bit() error {
 		}
 		table := func(dst []float32, part string) {
 			if data := take(part, "F32", len(dst)); bad == nil {
-				for i := range dst {
-					dst[i] = math.Float32frombits(binary.LittleEndian.Uint32(data[4*i:]))
-				}
+				packed.F32.Decode(dst, data)
 			}
 		}
 		codes := c.tensors[name] // of any type, which is only room for them: bnb_4bit_quant_storage

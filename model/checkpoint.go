@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,23 +11,25 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/paretopress/paretopress/internal/builtin"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/model/gguf"
 	"github.com/paretopress/paretopress/model/tokenizer"
 )
 
+// Builtin is the reference of the small model that is embedded in the binary, for [Open].
+const Builtin = "builtin"
+
 // Checkpoint is a model on disk: its configuration, its tensors and its tokenizer. Weight files are
 // mapped read-only, so processes on one machine share them. It is safe for concurrent use. The
 // files must not be changed or truncated while it is open.
 type Checkpoint struct {
-	base    *Checkpoint // of which this is a view; nil: it is none
 	ref     string
 	config  Config
 	tensors map[string]Tensor
 	names   []string                      // names of the tensors, sorted
 	files   []*file                       // files covered by Digest, sorted by name
 	weights int64                         // bytes of the files that hold tensors
-	single  bool                          // the model is one file (GGUF), whose digest is the model's
 	meta    gguf.Metadata                 // metadata of a GGUF file
 	parts   []*gguf.File                  // see Parts
 	folder  source                        // opens the other files of the folder; nil: no folder
@@ -47,7 +50,7 @@ type Checkpoint struct {
 	vocabulary func() (*tokenizer.Vocabulary, error)
 	digest     func() (string, error)
 	close      func() error
-	closed     atomic.Bool
+	closed     *atomic.Bool // shared with all views
 }
 
 // file is one file of a checkpoint, mapped or read into memory.
@@ -92,7 +95,7 @@ const whoTakesListed = "model info and export --config take it, and so do run an
 
 func open(ref string, any bool) (*Checkpoint, error) {
 	if ref == Builtin {
-		return openBuiltin()
+		return OpenFS(builtin.FS(), Builtin)
 	}
 	info, err := os.Stat(ref)
 	if link := brokenLink(ref, err); link != nil {
@@ -143,6 +146,15 @@ func (f *file) release() error {
 	return f.free()
 }
 
+// release releases all of some files.
+func release(files []*file) error {
+	var errs []error
+	for _, f := range files {
+		errs = append(errs, f.release())
+	}
+	return errors.Join(errs...)
+}
+
 // stored reads the tokenizer of a model from its files.
 type stored interface {
 	Tokenizer() (*tokenizer.Tokenizer, error)
@@ -183,17 +195,14 @@ func (c *Checkpoint) prepare(stored stored) {
 		}
 	}
 	slices.Sort(c.names)
-	slices.SortFunc(c.files, func(a, b *file) int { return compareBase(a.name, b.name) })
+	slices.SortFunc(c.files, func(a, b *file) int { return cmp.Compare(filepath.Base(a.name), filepath.Base(b.name)) })
 	c.tokenizer = lazy(c, stored.Tokenizer)
 	c.vocabulary = lazy(c, stored.Vocabulary)
 	c.digest = sync.OnceValues(c.sum)
+	c.closed = new(atomic.Bool)
 	c.close = sync.OnceValue(func() error {
 		c.closed.Store(true)
-		var errs []error
-		for _, f := range c.files {
-			errs = append(errs, f.release())
-		}
-		return errors.Join(errs...)
+		return release(c.files)
 	})
 }
 
@@ -216,9 +225,6 @@ func lazy[T any](c *Checkpoint, read func() (*T, error)) func() (*T, error) {
 
 // open returns an error after Close, when reading tensors would access unmapped memory.
 func (c *Checkpoint) open() error {
-	if c.base != nil {
-		return c.base.open()
-	}
 	if c.closed.Load() {
 		return fmt.Errorf("model: %s: the checkpoint is closed", c.ref)
 	}
@@ -227,12 +233,9 @@ func (c *Checkpoint) open() error {
 
 // view returns a checkpoint that shares everything with c, and that need not be closed.
 func (c *Checkpoint) view() *Checkpoint {
-	return &Checkpoint{
-		base: c, ref: c.ref, config: c.config, tensors: c.tensors, names: c.names, files: c.files, weights: c.weights, single: c.single,
-		meta: c.meta, parts: c.parts, folder: c.folder, glob: c.glob, inputs: c.inputs, cache: c.cache,
-		pictures: c.pictures, settings: c.settings, ollama: c.ollama, leftover: c.leftover, lost: c.lost, generation: c.generation, converted: c.converted,
-		tokenizer: c.tokenizer, vocabulary: c.vocabulary, digest: c.digest, close: func() error { return nil },
-	}
+	view := *c
+	view.close = func() error { return nil }
+	return &view
 }
 
 // Config returns the configuration of the model.

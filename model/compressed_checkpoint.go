@@ -1,6 +1,7 @@
 package model
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -210,10 +211,7 @@ func readDims(t Tensor, dims []int) bool {
 		return false
 	}
 	for i := range dims {
-		n := uint64(0)
-		for j := range 8 {
-			n |= uint64(t.data[8*i+j]) << (8 * j)
-		}
+		n := binary.LittleEndian.Uint64(t.data[8*i:])
 		if n == 0 || n > maxVocab {
 			return false
 		}

@@ -129,10 +129,7 @@ func (c *Checkpoint) convert(f *conversion, config []byte) error {
 	if c.config, g, err = v.config(); err != nil {
 		return err
 	}
-	c.parts, c.tensors, c.inputs, c.lost = []*gguf.File{g}, map[string]Tensor{}, nil, v.lost
-	c.converted = v
-	for _, t := range v.made {
-		c.tensors[t.Name] = t
-	}
+	c.parts, c.tensors, c.inputs = []*gguf.File{g}, byName(v.made), nil
+	c.converted, c.lost = v, v.lost
 	return nil
 }

@@ -144,20 +144,14 @@ func (v *converter) put(name string, t Tensor) {
 		t = assemble(t.Shape, t).tensor()
 	}
 	if v.exact && len(t.Shape) > 1 { // among others, a matrix in F32 would not count as one: see listedConfig
-		a := assemble(t.Shape, t)
-		a.kind = packed.F32
-		t = a.tensor()
+		t = t.inF32()
 	}
 	t.Name = name
 	v.made = append(v.made, t)
 }
 
 // putF32 adds a tensor that llama.cpp wants in float32: a vector, a router or a convolution.
-func (v *converter) putF32(name string, t Tensor) {
-	a := assemble(t.Shape, t)
-	a.kind = packed.F32
-	v.put(name, a.tensor())
-}
+func (v *converter) putF32(name string, t Tensor) { v.put(name, t.inF32()) }
 
 // embedding adds the embeddings and, unless they are the head too, the head.
 func (v *converter) embedding() {

@@ -1,7 +1,6 @@
 package model
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -22,7 +21,7 @@ func (c *Checkpoint) sum() (string, error) {
 	if err := c.open(); err != nil {
 		return "", err
 	}
-	if c.single {
+	if c.folder == nil && len(c.files) == 1 {
 		return c.files[0].sum(), nil
 	}
 	h := sha256.New()
@@ -48,6 +47,3 @@ func (f *file) sum() string {
 	}
 	return s
 }
-
-// compareBase orders files by the last element of their names.
-func compareBase(a, b string) int { return cmp.Compare(filepath.Base(a), filepath.Base(b)) }

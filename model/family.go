@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/ordered"
@@ -50,12 +51,7 @@ func familyOf(name string) *family {
 }
 
 // family returns the family of a model, or the Llama family if it names no architecture.
-func (c Config) family() *family {
-	if f := familyOf(c.Arch); f != nil {
-		return f
-	}
-	return &llama
-}
+func (c Config) family() *family { return cmp.Or(familyOf(c.Arch), &llama) }
 
 // ggufFamily returns a family by the architecture in a GGUF file, or nil.
 func ggufFamily(arch string) *family {

@@ -17,9 +17,7 @@ func openFolder(open source, glob func(pattern string) []string, ref string, lis
 	c := &Checkpoint{ref: ref, tensors: map[string]Tensor{}, folder: open, glob: glob}
 	defer func() {
 		if err = adviseFolder(err, ref); err != nil {
-			for _, f := range c.files {
-				err = errors.Join(err, f.release())
-			}
+			err = errors.Join(err, release(c.files))
 		}
 	}()
 	take := func(name string) (*file, error) {

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -34,9 +35,7 @@ func (c *Checkpoint) unwrap() error {
 		case peftLayer.MatchString(t.Name):
 			return advise(fault.Malformed("the model was saved with a LoRA adapter that is not merged (tensor %s)", stored), mergeFirst)
 		case loraPart.MatchString(t.Name):
-			if c.leftover == "" {
-				c.leftover = stored
-			}
+			c.leftover = cmp.Or(c.leftover, stored)
 		case strings.HasPrefix(t.Name, "v_head."):
 		case twice && !t.equal(other):
 			return fault.Malformed("tensor %s is there twice, with and without a prefix, and with other weights", t.Name)

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"path"
@@ -18,10 +19,7 @@ func whatFolder(open source, glob func(pattern string) []string, ref string) str
 			Base string `json:"base_model_name_or_path"`
 		}
 		_ = json.Unmarshal(data, &adapter) // the message does without the name
-		if adapter.Base == "" {
-			adapter.Base = "a model"
-		}
-		return fmt.Sprintf(": it is an adapter of %s; %s", adapter.Base, mergeFirst)
+		return fmt.Sprintf(": it is an adapter of %s; %s", cmp.Or(adapter.Base, "a model"), mergeFirst)
 	}
 	if files := glob("*.gguf"); len(files) > 0 {
 		more := ""

@@ -1,7 +1,7 @@
 package model
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -12,41 +12,26 @@ import (
 
 // openGGUF opens the model in a GGUF file, or in the parts of which it is one. The checkpoint then
 // owns the file.
-func openGGUF(f *file) (_ *Checkpoint, err error) {
-	files, parts, g, err := joinParts(f)
-	if err != nil {
-		return nil, err
-	}
-	defer func() {
-		for _, other := range files {
-			if err != nil && other != f {
-				err = errors.Join(err, other.release())
-			}
-		}
-	}()
-	stored := g
-	g = fromOllama(g)
-	c := &Checkpoint{ref: f.name, tensors: map[string]Tensor{}, files: files, single: len(files) == 1, meta: g.Metadata, parts: parts, ollama: g != stored}
-	for _, f := range files {
-		c.weights += int64(len(f.data))
-	}
-	tensors, byName := ggufWeights(g), map[string]Tensor{}
-	for _, t := range tensors {
-		byName[t.Name] = t
-	}
-	if c.config, err = ggufConfig(g, byName); err != nil {
-		return nil, err
+func openGGUF(f *file) (*Checkpoint, error) { return openParts(f, (*Checkpoint).readGGUF) }
+
+// readGGUF reads a model of one of the families.
+func (c *Checkpoint) readGGUF(stored *gguf.File) (err error) {
+	g := fromOllama(stored)
+	c.meta, c.ollama = g.Metadata, g != stored
+	tensors := ggufWeights(g)
+	if c.config, err = ggufConfig(g, byName(tensors)); err != nil {
+		return err
 	}
 	if tensors, err = c.unrotate(g, tensors); err != nil {
-		return nil, err
+		return err
 	}
 	if tensors, err = c.unfuse(tensors); err != nil {
-		return nil, err
+		return err
 	}
 	var odd []string
 	for _, t := range tensors {
 		if module, ok := strings.CutSuffix(t.Name, ".scale"); ok && c.config.fromGGML(module+".weight") != "" {
-			return nil, fault.Unsupported("tensor %s: a matrix with a scale beside its blocks", t.Name)
+			return fault.Unsupported("tensor %s: a matrix with a scale beside its blocks", t.Name)
 		}
 		name := c.config.fromGGML(t.Name)
 		switch {
@@ -62,16 +47,16 @@ func openGGUF(f *file) (_ *Checkpoint, err error) {
 		t.Name = name
 		if GGUFPairs(c.meta.String("general.architecture")) && (strings.Contains(name, ".q_proj.") || strings.Contains(name, ".k_proj.")) {
 			if len(t.Shape) == 0 || t.Shape[0]%c.config.HeadDim != 0 {
-				return nil, fault.Malformed("tensor %s has shape %v and the model heads of %d", name, t.Shape, c.config.HeadDim)
+				return fault.Malformed("tensor %s has shape %v and the model heads of %d", name, t.Shape, c.config.HeadDim)
 			}
 			t.pairs = c.config.HeadDim
 		}
 		c.tensors[name] = t
 	}
 	if err := c.finish(&tokenizer.GGUF{File: g, Rows: c.config.Vocab}); err != nil {
-		return nil, err
+		return err
 	}
-	return c, c.oddTensors(odd)
+	return c.oddTensors(odd)
 }
 
 // ggufWeights returns the tensors of the file with their ggml names.
@@ -79,6 +64,15 @@ func ggufWeights(g *gguf.File) []Tensor {
 	all := make([]Tensor, len(g.Tensors))
 	for i, t := range g.Tensors {
 		all[i] = Tensor{Name: t.Name, Shape: t.Shape, Type: strings.ToUpper(t.Type.String()), kind: t.Type, data: t.Data}
+	}
+	return all
+}
+
+// byName returns tensors by their names.
+func byName(tensors []Tensor) map[string]Tensor {
+	all := map[string]Tensor{}
+	for _, t := range tensors {
+		all[t.Name] = t
 	}
 	return all
 }
@@ -276,8 +270,4 @@ func (m *ggufMeta) text(key, def string) string {
 	return s
 }
 
-func (m *ggufMeta) keep(err error) {
-	if m.err == nil {
-		m.err = err
-	}
-}
+func (m *ggufMeta) keep(err error) { m.err = cmp.Or(m.err, err) }

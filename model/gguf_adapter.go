@@ -52,12 +52,7 @@ func (c *Checkpoint) Adapter(path string) (factors []Factors, err error) {
 
 // factors returns the factors in an adapter file.
 func (c *Checkpoint) factors(g *gguf.File) ([]Factors, error) {
-	arch := ""
-	for _, k := range c.meta {
-		if k.Key == "general.architecture" {
-			arch = string(k.Value[12:]) // known to be a string since the model was opened
-		}
-	}
+	arch := c.meta.String("general.architecture")
 	for _, want := range [][2]string{{"general.type", "adapter"}, {"adapter.type", "lora"}, {"general.architecture", arch}} {
 		have, err := g.String(want[0], "")
 		if err != nil {

@@ -5,59 +5,70 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/model/gguf"
 )
 
-// joinParts parses a GGUF file. If it is one part of a model, it opens the others beside it, and
-// returns the files of all parts in order with their content, and that as one file's.
-func joinParts(f *file) (files []*file, parts []*gguf.File, whole *gguf.File, err error) {
+// openParts opens a GGUF file with the other parts of its model, and calls read to complete the
+// checkpoint from their content. The checkpoint then owns the file.
+func openParts(f *file, read func(c *Checkpoint, g *gguf.File) error) (*Checkpoint, error) {
+	c := &Checkpoint{ref: f.name, tensors: map[string]Tensor{}}
+	g, err := c.joinParts(f)
+	if err == nil {
+		c.meta = g.Metadata
+		err = read(c, g)
+	}
+	if err != nil {
+		others := slices.DeleteFunc(c.files, func(other *file) bool { return other == f })
+		return nil, errors.Join(err, release(others))
+	}
+	for _, f := range c.files {
+		c.weights += int64(len(f.data))
+	}
+	return c, nil
+}
+
+// joinParts parses a GGUF file. If it is one part of a model, it opens the others beside it. It
+// adds the files of all parts in order to the checkpoint, and returns their content as one file's.
+func (c *Checkpoint) joinParts(f *file) (*gguf.File, error) {
 	g, err := gguf.Parse(f.data)
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, err
 	}
 	part, count, err := g.Part()
 	if err != nil || count == 1 {
-		return []*file{f}, []*gguf.File{g}, g, err
+		c.files, c.parts = []*file{f}, []*gguf.File{g}
+		return g, err
 	}
 	prefix, _, n, ok := gguf.ParsePartName(f.name)
 	if !ok || n != count {
-		return nil, nil, nil, advise(fault.Malformed("the file is part %d of a model in %d", part+1, count), "name it NAME%s, and the others likewise", gguf.PartName("", part, count))
+		return nil, advise(fault.Malformed("the file is part %d of a model in %d", part+1, count), "name it NAME%s, and the others likewise", gguf.PartName("", part, count))
 	}
-	defer func() {
-		if err == nil {
-			return
-		}
-		for _, other := range files {
-			if other != f {
-				err = errors.Join(err, other.release())
-			}
-		}
-	}()
 	for i := range count {
 		if i == part {
-			files, parts = append(files, f), append(parts, g)
+			c.files, c.parts = append(c.files, f), append(c.parts, g)
 			continue
 		}
 		name := gguf.PartName(prefix, i, count)
 		other, err := mapFile(name)
 		if errors.Is(err, fs.ErrNotExist) {
-			return files, nil, nil, advise(fault.Malformed("part %s of the model is missing", filepath.Base(name)), "download it into the same folder")
+			return nil, advise(fault.Malformed("part %s of the model is missing", filepath.Base(name)), "download it into the same folder")
 		}
 		if err != nil {
-			return files, nil, nil, err
+			return nil, err
 		}
-		files = append(files, other)
+		c.files = append(c.files, other)
 		p, err := gguf.Parse(other.data)
 		if err != nil {
-			return files, nil, nil, fmt.Errorf("part %s: %w", filepath.Base(name), err)
+			return nil, fmt.Errorf("part %s: %w", filepath.Base(name), err)
 		}
 		if at, n, err := p.Part(); err != nil || at != i || n != count {
-			return files, nil, nil, fault.Malformed("part %s is part %d of %d by its metadata", filepath.Base(name), at+1, n)
+			return nil, fault.Malformed("part %s is part %d of %d by its metadata", filepath.Base(name), at+1, n)
 		}
-		parts = append(parts, p)
+		c.parts = append(c.parts, p)
 	}
-	joined := *parts[0]
-	return files, parts, &joined, joined.Join(parts[1:])
+	joined := *c.parts[0]
+	return &joined, joined.Join(c.parts[1:])
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 
 	"github.com/paretopress/paretopress/internal/fault"
@@ -30,12 +31,7 @@ func whatFile(f *file, err error) error {
 		return advise(fault.Malformed("%s", what), "join them first, cat %s > %s", pieces, whole)
 	}
 	begins := func(prefixes ...string) bool {
-		for _, prefix := range prefixes {
-			if bytes.HasPrefix(f.data, []byte(prefix)) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return bytes.HasPrefix(f.data, []byte(prefix)) })
 	}
 	other := func(what string) error { return fault.Malformed("not a model file in GGUF, but %s", what) }
 	switch folder := quoted(filepath.Dir(f.name)); {

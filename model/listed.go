@@ -1,7 +1,6 @@
 package model
 
 import (
-	"errors"
 	"regexp"
 	"slices"
 	"strconv"
@@ -32,33 +31,18 @@ func (c Config) Listed() bool { return c.listed != nil }
 
 // openListed opens a GGUF file as the list of its matrices. The checkpoint then owns the file.
 // Without a matrix in it, the error is why, with which the families refused the file.
-func openListed(f *file, why error) (_ *Checkpoint, err error) {
-	files, parts, g, err := joinParts(f)
-	if err != nil {
-		return nil, err
-	}
-	defer func() {
-		for _, other := range files {
-			if err != nil && other != f {
-				err = errors.Join(err, other.release())
-			}
+func openListed(f *file, why error) (*Checkpoint, error) {
+	return openParts(f, func(c *Checkpoint, g *gguf.File) (err error) {
+		if c.config, err = listedConfig(g); err != nil {
+			return err
 		}
-	}()
-	c := &Checkpoint{ref: f.name, tensors: map[string]Tensor{}, files: files, single: len(files) == 1, meta: g.Metadata, parts: parts}
-	for _, f := range files {
-		c.weights += int64(len(f.data))
-	}
-	if c.config, err = listedConfig(g); err != nil {
-		return nil, err
-	}
-	if len(c.config.listed.matrices) == 0 {
-		return nil, why
-	}
-	for _, t := range ggufWeights(g) {
-		c.tensors[t.Name] = t
-	}
-	c.prepare(&tokenizer.GGUF{File: g, Rows: c.config.Vocab})
-	return c, nil
+		if len(c.config.listed.matrices) == 0 {
+			return why
+		}
+		c.tensors = byName(ggufWeights(g))
+		c.prepare(&tokenizer.GGUF{File: g, Rows: c.config.Vocab})
+		return nil
+	})
 }
 
 // listedConfig lists the matrices of a GGUF file, and reads the numbers that people know a model
@@ -81,13 +65,8 @@ func listedConfig(g *gguf.File) (Config, error) {
 		if !isMatrix(t) || t.Type == packed.F32 && mixed && !outside {
 			continue
 		}
-		m := Module{Name: t.Name, Tensor: t.Name, Input: t.Name, Block: -1, Rows: 1, Cols: t.Shape[len(t.Shape)-1], Count: 1}
-		for _, n := range t.Shape[:len(t.Shape)-1] {
-			m.Rows *= n
-		}
-		for _, n := range t.Shape[:len(t.Shape)-2] {
-			m.Count *= n
-		}
+		last := len(t.Shape) - 1
+		m := Module{Name: t.Name, Tensor: t.Name, Input: t.Name, Block: -1, Rows: elements(t.Shape[:last]), Cols: t.Shape[last], Count: elements(t.Shape[:last-1])}
 		if in := blockName.FindStringSubmatch(t.Name); in != nil {
 			if m.Block, err = strconv.Atoi(in[1]); err != nil || m.Block >= maxLayers {
 				return Config{}, fault.Malformed("tensor %s: want at most %d blocks", t.Name, maxLayers)

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -41,16 +42,9 @@ var ggml = names{block: "blk.%d."}
 // of returns the name of a part, in a block or, with a negative number, outside the blocks.
 func (n *names) of(block int, part string) string {
 	if block < 0 {
-		if name, ok := n.outside[part]; ok {
-			return name
-		}
-		return part
+		return cmp.Or(n.outside[part], part)
 	}
-	name, ok := n.inside[part]
-	if !ok {
-		name = part
-	}
-	return fmt.Sprintf(n.block, block) + name
+	return fmt.Sprintf(n.block, block) + cmp.Or(n.inside[part], part)
 }
 
 // toGGML returns ggml's name of a tensor with a name of this naming, or "".

@@ -43,10 +43,7 @@ func structureOf(g *gguf.File, listing Config) *Config {
 	if e.Count > 0 && !routed || rotates(g) || !m.off("expert_weights_scale") || !m.off("expert_gating_func") || !g.Bool(m.prefix+"rope.scaling.finetuned", true) {
 		return nil
 	}
-	tensors := map[string]Tensor{}
-	for _, t := range ggufWeights(g) {
-		tensors[t.Name] = t
-	}
+	tensors := byName(ggufWeights(g))
 	listing.listed = &listed{tensors: listing.listed.tensors, matrices: listing.listed.matrices, structured: true}
 	read := twoBranches
 	if listing.Arch == gemma4.gguf {

@@ -38,13 +38,7 @@ func (t Tensor) decodable() bool { return t.kind.Known() || t.compressed != nil 
 
 // Rows returns the number of rows of the tensor as a matrix: the product of all dimensions but the
 // last. A vector is one row.
-func (t Tensor) Rows() int {
-	n := 1
-	for _, d := range t.Shape[:max(len(t.Shape)-1, 0)] {
-		n *= d
-	}
-	return n
-}
+func (t Tensor) Rows() int { return elements(t.Shape[:max(len(t.Shape)-1, 0)]) }
 
 // Cols returns the length of a row: the last dimension.
 func (t Tensor) Cols() int {

@@ -88,10 +88,7 @@ func Encode(value any) []byte {
 	case float64:
 		return le.AppendUint64(kind(typeFloat64, 8), math.Float64bits(v))
 	case bool:
-		if v {
-			return append(kind(typeBool, 1), 1)
-		}
-		return append(kind(typeBool, 1), 0)
+		return appendAll(kind(typeBool, 1), []bool{v})
 	case string:
 		return appendString(kind(typeString, 8+len(v)), v)
 	case []string:
@@ -101,29 +98,23 @@ func Encode(value any) []byte {
 		}
 		return b
 	case []int32:
-		return int32s(array(typeInt32, len(v), 4), v)
+		return appendAll(array(typeInt32, len(v), 4), v)
 	case []int: // numbers that fit int32
-		return int32s(array(typeInt32, len(v), 4), v)
+		b := array(typeInt32, len(v), 4)
+		for _, n := range v {
+			b = le.AppendUint32(b, uint32(n))
+		}
+		return b
 	case []bool:
-		b := array(typeBool, len(v), 1)
-		for _, x := range v {
-			b = append(b, Encode(x)[4])
-		}
-		return b
+		return appendAll(array(typeBool, len(v), 1), v)
 	case []float32:
-		b := array(typeFloat32, len(v), 4)
-		for _, x := range v {
-			b = le.AppendUint32(b, math.Float32bits(x))
-		}
-		return b
+		return appendAll(array(typeFloat32, len(v), 4), v)
 	}
 	panic(fmt.Sprintf("gguf: no type for a %T", value))
 }
 
-func int32s[T int | int32](b []byte, numbers []T) []byte {
-	for _, n := range numbers {
-		b = le.AppendUint32(b, uint32(int32(n)))
-	}
+func appendAll[T bool | int32 | float32](b []byte, list []T) []byte {
+	b, _ = binary.Append(b, le, list) // which cannot fail for these types
 	return b
 }
 

@@ -2,8 +2,6 @@ package imatrix
 
 import (
 	"encoding/binary"
-	"math"
-	"slices"
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/fault"
@@ -87,16 +85,11 @@ func (f *File) GGUF() []byte {
 
 func floats(data []byte) []float32 {
 	out := make([]float32, len(data)/4)
-	for i := range out {
-		out[i] = math.Float32frombits(binary.LittleEndian.Uint32(data[4*i:]))
-	}
+	packed.F32.Decode(out, data)
 	return out
 }
 
 func appendFloats(b []byte, list []float32) []byte {
-	b = slices.Grow(b, 4*len(list))
-	for _, v := range list {
-		b = binary.LittleEndian.AppendUint32(b, math.Float32bits(v))
-	}
+	b, _ = binary.Append(b, binary.LittleEndian, list) // which cannot fail for numbers
 	return b
 }
