@@ -119,6 +119,16 @@ func TestWriteMap(t *testing.T) {
 	}
 }
 
+// TestWriteMapOfGGMLNames checks the units of all families but Llama's, and of listed models.
+func TestWriteMapOfGGMLNames(t *testing.T) {
+	run := example()
+	levels := []Level{{Name: "q8_0", Kept: 8.5}, {Name: "q4_0", Kept: 4.5}}
+	around := []Level{{Name: "dense", Kept: 1}, {Name: "drop"}}
+	run.Units = []Unit{{"blk.0.ffn", around}, {"blk.0.ffn_up", levels}, {"blk.1.ffn_up_exps.weight", levels}}
+	run.Models[0].Levels = []int{0, 0, 1}
+	checkTexts(t, svgOf(t, WriteMap, run), "ffn_up", "ffn_up_exps", "8.5", "4.5", "!1.0")
+}
+
 // TestPNGForPrint checks the size of a picture, and that its added chunks leave it valid.
 func TestPNGForPrint(t *testing.T) {
 	var b bytes.Buffer

@@ -91,7 +91,14 @@ type cell struct {
 	dropped     bool
 }
 
-var inBlock = regexp.MustCompile(`^model\.layers\.(\d+)\.(.+)$`)
+// inBlock matches the block and the part in the name of a unit: Hugging Face's in the Llama family,
+// and ggml's in all others.
+var inBlock = regexp.MustCompile(`^(?:model\.layers|blk)\.(\d+)\.(.+?)(?:\.weight)?$`)
+
+// encloses reports whether a unit is the sub-block of another, as blk.0.ffn is of blk.0.ffn_up.
+func (u Unit) encloses(other Unit) bool {
+	return strings.HasPrefix(other.Name, u.Name+".") || strings.HasPrefix(other.Name, u.Name+"_")
+}
 
 // mapOf returns the map of a run's best model. Its title lists the levels outside the blocks.
 func mapOf(run Run) (out layerMap, err error) {
@@ -107,7 +114,7 @@ func mapOf(run Run) (out layerMap, err error) {
 		out.title = m.label() + ", " + out.title
 	}
 	for u, unit := range run.Units {
-		if u+1 < len(run.Units) && strings.HasPrefix(run.Units[u+1].Name, unit.Name+".") { // a sub-block, which its units show
+		if u+1 < len(run.Units) && unit.encloses(run.Units[u+1]) { // a sub-block, which its units show
 			continue
 		}
 		var level Level // of a unit in a sub-block that was dropped

@@ -145,7 +145,7 @@ function drawFront(width) {
 // place splits the name of a unit into its block and its place there. Those outside the blocks have
 // no block.
 function place(name) {
-  const [, block, part] = /^model\.layers\.(\d+)\.(.*)$/.exec(name) ?? [];
+  const [, block, part] = /^(?:model\.layers|blk)\.(\d+)\.(.+?)(?:\.weight)?$/.exec(name) ?? [];
   return block ? {block: +block, part} : {part: name.replace(/^model\./, "")};
 }
 
@@ -175,7 +175,7 @@ function drawLevels(width) {
     for (const id of ["outside", "levels-scale"]) byId(id).replaceChildren();
     return "";
   }
-  const inner = run.units.filter(u => !run.units.some(v => v.name.startsWith(u.name + "."))); // without sub-blocks around others
+  const inner = run.units.filter(u => !run.units.some(v => v.name.startsWith(u.name + ".") || v.name.startsWith(u.name + "_"))); // without sub-blocks around others
   const all = inner.flatMap(u => u.levels.map(l => l.kept)), low = run.quantized ? Math.min(...all) : 0, high = run.sparse ? 1 : Math.max(...all);
   const cells = inner.map(u => {
     const level = u.levels[levels[run.units.indexOf(u)]] ?? {name: "dropped with its sub-block", kept: 0};
