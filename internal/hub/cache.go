@@ -27,7 +27,7 @@ func (f *fetch) snapshotPath(commit, file string) string {
 
 // lastCommit returns the commit that the reference names, if the cache knows it.
 func (f *fetch) lastCommit() (string, bool) {
-	if commitHash.MatchString(f.ref.Revision) {
+	if f.ref.Pinned() {
 		return f.ref.Revision, true
 	}
 	b, err := os.ReadFile(f.repoPath("refs", filepath.FromSlash(f.ref.revision())))
@@ -53,7 +53,7 @@ func (f *fetch) storeAbsent(l listing) {
 			continue
 		}
 		if os.MkdirAll(filepath.Dir(path), 0o755) == nil {
-			_ = os.WriteFile(path, nil, 0o644) // as for noteCommit
+			_ = os.WriteFile(path, nil, 0o644) // as in storeCommit
 		}
 	}
 }

@@ -79,15 +79,20 @@ type fetch struct {
 	done, total int64 // bytes of complete files, and of all files to be downloaded
 }
 
+// newFetch returns a fetch that has not read the environment yet. report may be nil.
+func (c *Client) newFetch(ref Ref, report func(Progress)) *fetch {
+	if report == nil {
+		report = func(Progress) {}
+	}
+	return &fetch{Client: c, ref: ref, report: report}
+}
+
 // Fetch downloads the files of a model into the cache, unless they are there, and returns their
 // path. report, which may be nil, is called often during the download and must be fast. Errors are
 // one line that names the repository, and match [ErrPermanent] if trying again does not help. After
 // an interruption or a failure the next call resumes the download.
 func (c *Client) Fetch(ctx context.Context, ref Ref, report func(Progress)) (Model, error) {
-	if report == nil {
-		report = func(Progress) {}
-	}
-	f := &fetch{Client: c, ref: ref, report: report}
+	f := c.newFetch(ref, report)
 	m, err := f.run(ctx)
 	if err == nil && c.Verify {
 		var dropped bool
@@ -231,10 +236,8 @@ func (f *fetch) judge(commit string) error {
 
 // sleep waits for d, or until ctx is done.
 func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-time.After(d):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

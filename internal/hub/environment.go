@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -96,9 +97,5 @@ func (e environment) throughEndpoint(address string) string {
 
 // isTrue reports whether a variable is set to true, by the rules of the Python client.
 func isTrue(v string) bool {
-	switch strings.ToUpper(v) {
-	case "1", "ON", "YES", "TRUE":
-		return true
-	}
-	return false
+	return slices.Contains([]string{"1", "ON", "YES", "TRUE"}, strings.ToUpper(v))
 }

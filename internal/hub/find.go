@@ -3,6 +3,7 @@ package hub
 import (
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 )
 
@@ -41,11 +42,8 @@ func fromAddress(s string) (ref string, ok bool) {
 	if err != nil {
 		return "", false
 	}
-	for _, host := range hosts {
-		ok = ok || strings.EqualFold(u.Host, host)
-	}
 	parts := strings.Split(strings.Trim(u.Path, "/"), "/")
-	if !ok || parts[0] == "" {
+	if !slices.Contains(hosts, strings.ToLower(u.Host)) || parts[0] == "" {
 		return "", false
 	}
 	isPart := func(part string) bool { return part == "tree" || part == "blob" || part == "resolve" }

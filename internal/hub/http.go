@@ -103,8 +103,7 @@ func (f *fetch) connectionError(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		err = cause
 	}
-	var u *url.Error // its text has the URL, which may be long and signed
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok { // its text has the URL, which may be long and signed
 		err = u.Err
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {

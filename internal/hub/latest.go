@@ -10,14 +10,7 @@ import (
 // Latest asks the hub which commit the revision of a reference is now. Unlike [Client.Fetch] it
 // downloads nothing and never answers from the cache. Errors are as for Fetch.
 func (c *Client) Latest(ctx context.Context, ref Ref) (commit string, err error) {
-	f := &fetch{Client: c, ref: ref, report: func(Progress) {}}
-	if f.environment, err = readEnvironment(c.getenv); err == nil && f.offline {
-		err = permanentf("HF_HUB_OFFLINE is set, and only the hub knows the newest commit")
-	}
-	var l listing
-	if err == nil {
-		l, err = f.list(ctx, maxTries)
-	}
+	l, err := c.newFetch(ref, nil).listOnline(ctx, "knows the newest commit")
 	if err != nil {
 		return "", fmt.Errorf("hub: %s: %w", ref.Repo(), err)
 	}
@@ -33,22 +26,28 @@ func (c *Client) SameModel(ctx context.Context, ref Ref, commit string) (bool, e
 	var tags [2]map[string]string
 	for i, r := range []Ref{ref, other} {
 		var err error
-		if tags[i], err = (&fetch{Client: c, ref: r, report: func(Progress) {}}).modelTags(ctx); err != nil {
+		if tags[i], err = c.newFetch(r, nil).modelTags(ctx); err != nil {
 			return false, fmt.Errorf("hub: %s: %w", ref.Repo(), err)
 		}
 	}
 	return maps.Equal(tags[0], tags[1]), nil
 }
 
-// modelTags returns the entity tags, by name, of the files that a model's computation depends on.
-func (f *fetch) modelTags(ctx context.Context) (tags map[string]string, err error) {
+// listOnline is [fetch.list] for a question that the cache cannot answer. only says what only the
+// hub can.
+func (f *fetch) listOnline(ctx context.Context, only string) (l listing, err error) {
 	if f.environment, err = readEnvironment(f.getenv); err != nil {
-		return nil, err
+		return l, err
 	}
 	if f.offline {
-		return nil, permanentf("HF_HUB_OFFLINE is set, and only the hub can compare commits")
+		return l, permanentf("HF_HUB_OFFLINE is set, and only the hub %s", only)
 	}
-	l, err := f.list(ctx, maxTries)
+	return f.list(ctx, maxTries)
+}
+
+// modelTags returns the entity tags, by name, of the files that a model's computation depends on.
+func (f *fetch) modelTags(ctx context.Context) (tags map[string]string, err error) {
+	l, err := f.listOnline(ctx, "can compare commits")
 	if err != nil {
 		return nil, err
 	}

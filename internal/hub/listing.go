@@ -81,23 +81,19 @@ type listing struct {
 	} `json:"siblings"`
 }
 
-func (l listing) has(name string) bool {
+// names returns the names of the files, in the hub's order.
+func (l listing) names() (names []string) {
 	for _, s := range l.Siblings {
-		if s.Name == name {
-			return true
-		}
+		names = append(names, s.Name)
 	}
-	return false
+	return names
 }
+
+func (l listing) has(name string) bool { return slices.Contains(l.names(), name) }
 
 // withSuffix lists the files whose names end in suffix, sorted.
 func (l listing) withSuffix(suffix string) []string {
-	var names []string
-	for _, s := range l.Siblings {
-		if strings.HasSuffix(strings.ToLower(s.Name), suffix) {
-			names = append(names, s.Name)
-		}
-	}
+	names := slices.DeleteFunc(l.names(), func(name string) bool { return !strings.HasSuffix(strings.ToLower(name), suffix) })
 	slices.Sort(names)
 	return names
 }
@@ -122,7 +118,7 @@ func (f *fetch) list(ctx context.Context, tries int) (listing, error) {
 		}
 		return false, nil
 	})
-	if err == nil && commitHash.MatchString(f.ref.Revision) && l.Commit != f.ref.Revision {
+	if err == nil && f.ref.Pinned() && l.Commit != f.ref.Revision {
 		err = permanentf("%s gives commit %s for commit %s", f.host, l.Commit, f.ref.Revision)
 	}
 	return l, err
@@ -156,9 +152,9 @@ func (l listing) choose(ref Ref) ([]string, error) {
 		return nil, permanentf("revision %s has no %s", ref.revision(), configFile)
 	}
 	names := []string{configFile}
-	for _, s := range l.Siblings {
-		if l.wanted(s.Name) && !slices.Contains(names, s.Name) {
-			names = append(names, s.Name)
+	for _, name := range l.names() {
+		if l.wanted(name) && !slices.Contains(names, name) {
+			names = append(names, name)
 		}
 	}
 	if !l.has(weightsFile) {

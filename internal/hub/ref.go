@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"path/filepath"
@@ -60,7 +61,7 @@ func Parse(s string) (Ref, error) {
 		} else {
 			r.Revision, r.File = cutRevision(rest[i+1:])
 		}
-		if after := r.Revision + r.File; after == "" {
+		if r.Revision+r.File == "" {
 			return bad("nothing follows the %q", rest[i])
 		}
 	}
@@ -121,9 +122,4 @@ func (r Ref) Repo() string { return strings.TrimPrefix(r.Owner+"/"+r.Name, "/") 
 func (r Ref) Pinned() bool { return commitHash.MatchString(r.Revision) }
 
 // revision returns the revision, or main if the reference has none.
-func (r Ref) revision() string {
-	if r.Revision == "" {
-		return mainBranch
-	}
-	return r.Revision
-}
+func (r Ref) revision() string { return cmp.Or(r.Revision, mainBranch) }

@@ -47,24 +47,16 @@ func (d *Destination) Visibility() string {
 	return Public
 }
 
-// OpenDestination creates a model repository unless it exists, and checks that the token may write
-// to it. With private it creates a private one, and fails for one that is public; without, the
-// owner's default on the hub decides. It never changes the visibility of a repository. Errors are
-// one line that names the repository and the cure, and match [ErrPermanent] or [ErrTemporary].
-func (c *Client) OpenDestination(ctx context.Context, ref Ref, private bool) (*Destination, error) {
-	if private {
-		return c.OpenDestinationAs(ctx, ref, Private)
-	}
-	return c.OpenDestinationAs(ctx, ref, "")
-}
-
 // ErrVisibility matches the refusal of a repository that is public where a private one is wanted,
 // or the other way round.
 var ErrVisibility = errors.New("which was not asked for")
 
-// OpenDestinationAs is [Client.OpenDestination] for a repository that must be [Public] or
-// [Private]; with "" it may be either.
-func (c *Client) OpenDestinationAs(ctx context.Context, ref Ref, visibility string) (*Destination, error) {
+// OpenDestination creates a model repository unless it exists, and checks that the token may write
+// to it. It must have the visibility, [Public] or [Private]; with "" it may have either, and the
+// owner's default on the hub decides for a new one. It never changes the visibility of a
+// repository. Errors are one line that names the repository and the cure, and match [ErrPermanent]
+// or [ErrTemporary].
+func (c *Client) OpenDestination(ctx context.Context, ref Ref, visibility string) (*Destination, error) {
 	d := &Destination{client: c, ref: ref}
 	if err := d.open(ctx, visibility); err != nil {
 		return nil, fmt.Errorf("hub: %s: %w", ref.Repo(), err)
@@ -100,9 +92,7 @@ func (d *Destination) open(ctx context.Context, visibility string) (err error) {
 	if visibility != "" && visibility != d.Visibility() {
 		return permanentError{fmt.Errorf("the repository is %s, %w: make it %s at %s/settings, or take another name", d.Visibility(), ErrVisibility, visibility, d.URL)}
 	}
-	for _, s := range l.Siblings {
-		d.Files = append(d.Files, s.Name)
-	}
+	d.Files = l.names()
 	// The first request of an upload changes nothing, but needs the right to write.
 	return u.preupload(ctx, []*localFile{{File: File{Name: cardFile}}})
 }
@@ -150,10 +140,9 @@ func (d *Destination) Upload(ctx context.Context, files []File, summary string, 
 type upload struct{ *fetch }
 
 func (d *Destination) begin(report func(Progress)) upload {
-	if report == nil {
-		report = func(Progress) {}
-	}
-	return upload{&fetch{Client: d.client, environment: d.env, ref: d.ref, report: report}}
+	f := d.client.newFetch(d.ref, report)
+	f.environment = d.env
+	return upload{f}
 }
 
 func (u upload) run(ctx context.Context, d *Destination, files []File, summary string) (Uploaded, error) {

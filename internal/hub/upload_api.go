@@ -60,9 +60,7 @@ func (c *Client) CheckCard(ctx context.Context, content []byte) error {
 		return nil // OpenDestination names the cause
 	}
 	u := (&Destination{client: c, env: env}).begin(nil)
-	err = u.retry(ctx, maxTries, func() (bool, error) {
-		return false, u.post(ctx, u.endpoint+"/api/validate-yaml", jsonType, true, nil, map[string]any{"content": string(content), "repoType": "model"})
-	})
+	err = u.call(ctx, u.endpoint+"/api/validate-yaml", jsonType, nil, map[string]any{"content": string(content), "repoType": "model"})
 	if err == nil || errors.Is(err, ErrPermanent) && !hasStatus(err, http.StatusBadRequest) {
 		return nil
 	}
@@ -93,10 +91,7 @@ func (u upload) preupload(ctx context.Context, files []*localFile) error {
 		var answer struct {
 			Files []verdict `json:"files"`
 		}
-		err := u.retry(ctx, maxTries, func() (bool, error) {
-			return false, u.post(ctx, u.branchURL("preupload"), jsonType, true, &answer, map[string]any{"files": asked})
-		})
-		if err != nil {
+		if err := u.call(ctx, u.branchURL("preupload"), jsonType, &answer, map[string]any{"files": asked}); err != nil {
 			return err
 		}
 		for _, f := range some {
@@ -136,9 +131,7 @@ func (u upload) commit(ctx context.Context, files []*localFile, summary string) 
 		Commit string `json:"commitOid"`
 	}
 	// If only the answer was lost, the second commit sets the same files to the same content.
-	err := u.retry(ctx, maxTries, func() (bool, error) {
-		return false, u.post(ctx, u.branchURL("commit"), linesType, true, &answer, lines...)
-	})
+	err := u.call(ctx, u.branchURL("commit"), linesType, &answer, lines...)
 	if err == nil && !commitHash.MatchString(answer.Commit) {
 		err = permanentf("%s does not answer like a hub: it names no commit", u.host)
 	}
@@ -148,6 +141,11 @@ func (u upload) commit(ctx context.Context, files []*localFile, summary string) 
 // branchURL returns the address of an operation of the API on the branch main.
 func (u upload) branchURL(operation string) string {
 	return fmt.Sprintf("%s/api/models/%s/%s/%s", u.endpoint, u.ref.Repo(), operation, mainBranch)
+}
+
+// call is [upload.post] with the token, repeated while its error is temporary.
+func (u upload) call(ctx context.Context, at, mediaType string, answer any, values ...any) error {
+	return u.retry(ctx, maxTries, func() (bool, error) { return false, u.post(ctx, at, mediaType, true, answer, values...) })
 }
 
 // post sends values as JSON, one on each line, and decodes the response into answer unless that is

@@ -56,9 +56,7 @@ func (u upload) sendLarge(ctx context.Context, f *localFile) (sent bool, err err
 	if err != nil || t == nil || t.verify == "" {
 		return sent, err
 	}
-	return sent, u.retry(ctx, maxTries, func() (bool, error) {
-		return false, u.post(ctx, t.verify, jsonType, true, nil, map[string]any{"oid": f.SHA256, "size": f.size})
-	})
+	return sent, u.call(ctx, t.verify, jsonType, nil, map[string]any{"oid": f.SHA256, "size": f.size})
 }
 
 // batch asks the hub where a file is to go. It returns nil if the hub has the content.

@@ -49,7 +49,7 @@ func rewriteFile(t *testing.T, f File, content string) {
 }
 
 func (w *testHub) upload(ctx context.Context, files []File) (Uploaded, error) {
-	d, err := w.OpenDestination(ctx, destination, false)
+	d, err := w.OpenDestination(ctx, destination, "")
 	if err != nil {
 		return Uploaded{}, err
 	}
@@ -261,7 +261,7 @@ func TestVisibility(t *testing.T) {
 			w.Commit(destination.Repo(), map[string]string{".gitattributes": ""})
 			w.SetPrivate(destination.Repo(), c.exists == Private)
 		}
-		d, err := w.OpenDestinationAs(t.Context(), destination, c.asked)
+		d, err := w.OpenDestination(t.Context(), destination, c.asked)
 		if c.want == "" {
 			wantError(t, err, true, "is "+c.exists, "/me/n-GGUF/settings")
 			continue
@@ -277,7 +277,7 @@ func TestVisibility(t *testing.T) {
 func TestNoCommitToARepositoryThatHasBecomePublic(t *testing.T) {
 	for _, whileSending := range []bool{false, true} {
 		w, files := uploadHub(t)
-		d, err := w.OpenDestination(t.Context(), destination, true)
+		d, err := w.OpenDestination(t.Context(), destination, Private)
 		require.NoError(t, err)
 		w.SetHook(func(_ http.ResponseWriter, r *http.Request) bool {
 			if !whileSending || r.Method == http.MethodPut {
@@ -303,12 +303,12 @@ func TestTokenForOneRepository(t *testing.T) {
 			return limited
 		})
 		require.NoError(t, w.CheckCard(t.Context(), nil))
-		d, err := w.OpenDestination(t.Context(), Ref{Owner: "o", Name: "n"}, false)
+		d, err := w.OpenDestination(t.Context(), Ref{Owner: "o", Name: "n"}, "")
 		require.NoError(t, err)
 		require.Contains(t, d.Files, "config.json")
-		_, err = w.OpenDestination(t.Context(), Ref{Owner: "o", Name: "n"}, true)
+		_, err = w.OpenDestination(t.Context(), Ref{Owner: "o", Name: "n"}, Private)
 		wantError(t, err, true, "is public")
-		_, err = w.OpenDestination(t.Context(), destination, false)
+		_, err = w.OpenDestination(t.Context(), destination, "")
 		wantError(t, err, true, fmt.Sprint("answers ", status))
 	}
 }
@@ -335,14 +335,14 @@ func TestUploadReadsTheTokenAgain(t *testing.T) {
 		return refused
 	})
 	renew("hf_first")
-	d, err := w.OpenDestination(t.Context(), destination, false)
+	d, err := w.OpenDestination(t.Context(), destination, "")
 	require.NoError(t, err)
 	renew("hf_second")
 	_, err = d.Upload(t.Context(), files, "Add files", nil)
 	require.NoError(t, err)
 
 	valid.Store("none")
-	_, err = w.OpenDestination(t.Context(), destination, false)
+	_, err = w.OpenDestination(t.Context(), destination, "")
 	wantError(t, err, true, "hf auth whoami", "set HF_TOKEN")
 }
 

@@ -216,10 +216,10 @@ func (p *publication) finishMLX(ctx context.Context, size string) (f MLXFolder, 
 
 // mlxDestinations opens the repository of each wanted size; none without --upload.
 func (p *publication) mlxDestinations(ctx context.Context) (all []*hub.Destination, err error) {
+	if p.Upload == "" {
+		return nil, nil
+	}
 	for _, size := range p.wanted {
-		if p.Upload == "" {
-			break
-		}
 		p.c.Private = false // one repository says nothing of the next
 		to, err := p.openRepository(ctx, p.Upload+"/"+filepath.Base(p.mlxPath(size)))
 		if err != nil {

@@ -24,6 +24,7 @@ import (
 	"github.com/paretopress/paretopress/internal/summary"
 	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/objective"
+	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // Request is what a user asks of a collection. Its fields are the flags of the command publish.
@@ -234,7 +235,7 @@ func (p *publication) openRepository(ctx context.Context, name string) (*hub.Des
 	} else if p.Public {
 		visibility = hub.Public
 	}
-	to, err := p.Resolver.Hub().OpenDestinationAs(ctx, repo, visibility)
+	to, err := p.Resolver.Hub().OpenDestination(ctx, repo, visibility)
 	if errors.Is(err, hub.ErrVisibility) && !p.Private && !p.Public {
 		return nil, fmt.Errorf("--upload: %w; this collection was private so far, and --public gives it to everybody", err)
 	}
@@ -256,15 +257,13 @@ func (p *publication) openRepository(ctx context.Context, name string) (*hub.Des
 
 // upload sends files as one commit.
 func (p *publication) upload(ctx context.Context, to *hub.Destination, files []hub.File, summary string) (*hub.Uploaded, error) {
-	const label = "upload"
-	bar := p.NewProgress()
-	res, err := to.Upload(ctx, files, summary, func(now hub.Progress) {
-		bar.Report(label, "bytes", now.Done, now.Total, cmp.Or(now.Note, now.File))
+	var res hub.Uploaded
+	err := p.Step("upload", func(report payload.Reporter) (err error) {
+		res, err = to.Upload(ctx, files, summary, func(now hub.Progress) {
+			report(payload.Progress{Done: now.Done, Total: now.Total, Unit: "bytes", Note: cmp.Or(now.Note, now.File)})
+		})
+		return err
 	})
-	if err == nil {
-		bar.Finish(label, "")
-	}
-	bar.Close()
 	if err != nil {
 		return nil, fmt.Errorf("--upload: %w", err)
 	}
