@@ -232,8 +232,7 @@ func (k Kind) checkOut(folder string, models []string) error {
 		return fault.BadSetting("out", "%s holds the model %s; take another folder", folder, model)
 	}
 	var old []string
-	_, err := jobs.ReadID(folder)
-	if _, e := os.Stat(filepath.Join(folder, k.file)); err == nil && e == nil { // otherwise one of them is the user's own
+	if _, err := jobs.ReadID(folder); err == nil && Exists(filepath.Join(folder, k.file)) { // otherwise one of them is the user's own
 		old = k.named()
 	}
 	if err := durable.Free(folder, old, k.names.Names(jobdir.Replaced)...); err != nil {

@@ -112,7 +112,7 @@ func NoteQuick(folder string, quick bool) error {
 
 // BegunQuick reports whether a run was begun with --quick and has not got so far.
 func BegunQuick(folder string) bool {
-	if _, err := os.Stat(filepath.Join(folder, jobdir.Quick)); err != nil {
+	if !Exists(filepath.Join(folder, jobdir.Quick)) {
 		return false
 	}
 	at, _ := ReachedBy(folder) // a damaged front is written again

@@ -139,8 +139,8 @@ func (cat *Catalog) Complete(run string) (name, folder string, err error) {
 	}
 }
 
-// Identify returns the id and the folder of a job; see complete. Without a folder here, id is run,
-// which the server may know, and unknown says that this machine does not.
+// Identify returns the id and the folder of a job; see [Catalog.Complete]. Without a folder
+// here, id is run, which the server may know, and unknown says that this machine does not.
 func (cat *Catalog) Identify(run string) (id, folder string, unknown, err error) {
 	if _, folder, unknown = cat.Complete(run); unknown != nil {
 		return run, "", unknown, nil
@@ -179,7 +179,7 @@ func (cat *Catalog) FindKind(name string, k Kind) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if _, err := os.Stat(filepath.Join(folder, k.file)); err != nil {
+	if !Exists(filepath.Join(folder, k.file)) {
 		return "", fault.Usage("%s is not the folder of a %s: it has no %s", folder, k.Name, k.file)
 	}
 	return folder, nil

@@ -32,7 +32,7 @@ var Standing = []string{StateInterrupted, StateCancelled, StateFailed, StateKill
 // StopReason returns why the job in a folder stands still, as far as the folder tells, or "".
 func StopReason(folder string) string {
 	for _, state := range Standing {
-		if _, err := os.Stat(filepath.Join(folder, state)); err == nil {
+		if Exists(filepath.Join(folder, state)) {
 			return state
 		}
 	}

@@ -1,8 +1,8 @@
 package catalog
 
 import (
-	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -13,13 +13,9 @@ import (
 // HomeNote says so where a run with a store waits for this machine, which has its folder, and not
 // for any worker.
 func HomeNote(st payload.Status) string {
-	if _, err := os.Stat(filepath.Join(st.Folder, jobdir.Store)); err != nil {
+	forOthers := func(a payload.Pending) bool { return a.Running || workflows.InPool(a.Activity) }
+	if !Exists(filepath.Join(st.Folder, jobdir.Store)) || slices.ContainsFunc(st.Pending, forOthers) {
 		return ""
-	}
-	for _, a := range st.Pending {
-		if a.Running || workflows.InPool(a.Activity) {
-			return ""
-		}
 	}
 	k, err := KindAt(st.Folder)
 	if err != nil {

@@ -32,7 +32,7 @@ func Decode[T Run | Training | Subnets](data []byte) (job T, err error) {
 	if err = d.Decode(&job); errors.Is(err, io.EOF) {
 		err = nil
 	}
-	if bad := (*yaml.TypeError)(nil); errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*yaml.TypeError](err); ok {
 		err = errors.New(plainErrors(bad.Errors))
 	}
 	return job, err

@@ -7,17 +7,11 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 )
 
-// ImportName returns the name in an entry of [Run.Imports], without the digest that it is pinned
-// to.
-func ImportName(ref string) string {
-	name, _, _ := strings.Cut(ref, "@")
-	return name
-}
-
-// ImportNames returns the names of the job's imports.
+// ImportNames returns the names of the job's imports, without the digests that they are pinned to.
 func (j Run) ImportNames() (names []string) {
 	for _, ref := range j.Imports {
-		names = append(names, ImportName(ref))
+		name, _, _ := strings.Cut(ref, "@")
+		names = append(names, name)
 	}
 	return names
 }

@@ -59,8 +59,7 @@ var flags = map[string]string{
 
 // OptionError returns an error of package sparseft as a job's error, by the name of its flag.
 func OptionError(err error) error {
-	var o *sparseft.OptionError
-	if errors.As(err, &o) {
+	if o, ok := errors.AsType[*sparseft.OptionError](err); ok {
 		return fault.Job("--%s %s", cmp.Or(flags[o.Option], strings.ReplaceAll(o.Option, "_", "-")), o.Problem)
 	}
 	return fault.Mark(fault.ErrJob, err)

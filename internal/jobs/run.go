@@ -372,14 +372,6 @@ const MinWindows = 8
 // is 0: half of them calibrate.
 const OwnWindows = 128
 
-// needsText returns an error if a job that writes no text of its own names none.
-func needsText(model, text string) error {
-	if text == "" && model != Builtin {
-		return fault.Setting("text", "model %s needs a text", model)
-	}
-	return nil
-}
-
 // validateText checks what every job says of its model and text.
 func validateText(model string, seqLen, maxWindows int) error {
 	switch {
@@ -414,10 +406,7 @@ func (j Run) Validate() error {
 	if err := oneOf("method", j.Method, MethodGuided, MethodEvoPress, MethodNSGA2, MethodLINAS, MethodRandom); err != nil && !search.IsOwn(j.Method) {
 		return err
 	}
-	if err := cmp.Or(j.validateFitness(), j.validateObjectives()); err != nil {
-		return err
-	}
-	if err := oneOf("schedule", j.Schedule, ScheduleScaled, SchedulePublished); err != nil {
+	if err := cmp.Or(j.validateFitness(), j.validateObjectives(), oneOf("schedule", j.Schedule, ScheduleScaled, SchedulePublished)); err != nil {
 		return err
 	}
 	if (j.Method == MethodNSGA2 || j.Method == MethodLINAS) && j.Target != "" {
@@ -426,13 +415,11 @@ func (j Run) Validate() error {
 	if j.Schedule == SchedulePublished && (j.Method != MethodEvoPress || j.Target == "" || j.Space == SpaceWidth) {
 		return fault.Setting("schedule", "%s is for method %s with a target, in a space that its authors searched", SchedulePublished, MethodEvoPress)
 	}
-	if err := oneOf("evaluator", j.Evaluator, "", EvaluatorEngine, EvaluatorLlama); err != nil {
-		return err
-	}
-	if err := oneOf("numerics", j.Numerics, NumericsExact, NumericsFast); err != nil {
-		return err
-	}
-	if err := oneOf("space", j.Space, SpaceSparsity, SpaceQuant, SpaceDrop, SpaceWidth, SpaceJoint); err != nil {
+	if err := cmp.Or(
+		oneOf("evaluator", j.Evaluator, "", EvaluatorEngine, EvaluatorLlama),
+		oneOf("numerics", j.Numerics, NumericsExact, NumericsFast),
+		oneOf("space", j.Space, SpaceSparsity, SpaceQuant, SpaceDrop, SpaceWidth, SpaceJoint),
+	); err != nil {
 		return err
 	}
 	if j.Space == SpaceJoint && j.Method == MethodEvoPress {

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -160,10 +161,9 @@ func (j Training) Validate() error {
 	if err := validateText(j.Model, j.SeqLen, j.MaxWindows); err != nil {
 		return err
 	}
-	if err := needsText(j.Model, j.Text); err != nil {
-		return err
-	}
 	switch {
+	case j.Text == "" && j.Model != Builtin: // a training writes no text of its own
+		return fault.Setting("text", "model %s needs a text", j.Model)
 	case j.Steps < 1:
 		return fault.Setting("steps", "%d, want at least 1", j.Steps)
 	case j.Batch < 1 || j.Batch > 1<<16:
@@ -174,14 +174,11 @@ func (j Training) Validate() error {
 		return errors.New("--density, --params: give one of them")
 	case math.IsNaN(j.Temperature) || j.Temperature < 0 || j.Temperature > 100:
 		return fault.Setting("temperature", "%v, want 0 to 100", j.Temperature)
-	}
-	if j.Support == SupportFree && j.Size == "" {
+	case j.Support == SupportFree && j.Size == "":
 		return fault.Setting("support", "%s needs --size, the maximum size of the model with its regrown weights, such as 90MB", SupportFree)
-	}
-	if j.Size != "" {
-		if j.Support != SupportFree {
-			return fault.Setting("size", "it needs --support %s", SupportFree)
-		}
+	case j.Support != SupportFree && j.Size != "":
+		return fault.Setting("size", "it needs --support %s", SupportFree)
+	case j.Size != "":
 		if size, err := ParseSize(j.Size); err != nil {
 			return fault.Setting("size", "%w", err)
 		} else if size < 1 {
@@ -196,13 +193,11 @@ func (j Training) Validate() error {
 	case j.Smallest != 0 && !(j.Smallest > 0 && j.Smallest < 1):
 		return fault.Setting("smallest", "%v, want a fraction between 0 and 1", j.Smallest)
 	}
-	if err := oneOf("part", j.Part, PartAll, PartCalibration); err != nil {
-		return err
-	}
-	if err := oneOf("numerics", j.Numerics, NumericsExact, NumericsFast); err != nil {
-		return err
-	}
-	return oneOf("objective", j.Objective, ObjectiveKL, ObjectiveNLL)
+	return cmp.Or(
+		oneOf("part", j.Part, PartAll, PartCalibration),
+		oneOf("numerics", j.Numerics, NumericsExact, NumericsFast),
+		oneOf("objective", j.Objective, ObjectiveKL, ObjectiveNLL),
+	)
 }
 
 // ErrOwnTeacher is the error of a distillation of a model from itself.
