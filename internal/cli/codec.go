@@ -54,15 +54,15 @@ func (s *session) runCodec(ctx context.Context, address string, pages []string) 
 	if len(origins) == 0 {
 		return fault.Usage("codec needs --ui, the URL of the Temporal UI")
 	}
-	server, err := launch.Listen("--listen", address, keys.Handler(origins...))
+	endpoint, stop, err := launch.Listen("--listen", address, keys.Handler(origins...))
 	if err != nil {
 		return err
 	}
-	defer server.Close()
+	defer stop()
 	if s.JSON {
-		err = s.PrintJSON(map[string]string{"endpoint": server.URL()})
+		err = s.PrintJSON(map[string]string{"endpoint": endpoint})
 	} else {
-		_, err = fmt.Fprintf(s.Stdout, "endpoint %s\n", server.URL())
+		_, err = fmt.Fprintf(s.Stdout, "endpoint %s\n", endpoint)
 	}
 	if err != nil {
 		return err

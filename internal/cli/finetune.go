@@ -15,10 +15,10 @@ import (
 	"github.com/paretopress/paretopress/internal/launch"
 	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/workflows"
+	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 func (s *session) finetuneCommand() *cobra.Command {
-	var job jobs.Training
 	var sf startFlags
 	cmd := &cobra.Command{
 		Use:   "finetune [MODEL]",
@@ -45,7 +45,7 @@ Interrupted trainings continue with --resume. Every flag can also be a key of a 
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	finetuneFlags(f, &job)
+	finetuneFlags(f, &jobs.Training{})
 	f.StringVarP(&sf.file, "file", "f", "", "YAML file with the flags of the job")
 	f.StringVar(&sf.Out, "out", "", "folder of the training (default: runs/ID in the data folder)")
 	f.BoolVar(&sf.Resume, "resume", false, "continue the training in --out, or the same job as before")
@@ -127,18 +127,12 @@ func (s *session) finetune(ctx context.Context, r resolve.Request[jobs.Training]
 			s.Say("warning %s", plan.Note)
 		}
 	}
-	if err := s.launcher.OpenStore(ctx, p.Folder); err != nil {
-		return err
-	}
 	return s.launcher.Execute(ctx, launch.Order{Kind: catalog.Training, At: p.Location, Workers: 1, Resume: r.Resume, Ports: on}, launch.Steps{
 		Write: func() error { return p.Job.Write(p.Folder) },
-		Start: func(b *launch.Backend) (err error) {
+		Start: func(b *launch.Backend, attributes bool, t payload.Tuning) error {
 			in := evalworker.FinetuneInput(p.Folder, p.ID, p.Job)
-			in.Attributes = s.launcher.Attributes(ctx, b)
-			if in.Tuning, err = s.launcher.PrepareStore(ctx, b, p.Location); err != nil {
-				return err
-			}
-			_, err = workflows.StartFinetune(ctx, b.Client, in)
+			in.Attributes, in.Tuning = attributes, t
+			_, err := workflows.StartFinetune(ctx, b.Client, in)
 			return err
 		},
 		Print: func(b *launch.Backend, _ time.Duration) error { return s.printer.PrintTraining(p, b) },

@@ -66,8 +66,8 @@ func (s *session) jobCancelCommand() *cobra.Command {
 		Use: "cancel RUN", Short: "Cancel a run or training; its folder stays", Args: exactArgs(1, "the id or the folder of a run or training"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := s.withJob(cmd.Context(), args[0], s.jobCancel)
-			var idle idleError
-			if !errors.As(err, &idle) || idle.row.Done() {
+			idle, ok := errors.AsType[idleError](err)
+			if !ok || idle.row.Done() {
 				return err
 			}
 			// The database of a server that was killed may have the job still: the next one halts
@@ -96,7 +96,7 @@ func (s *session) jobCancel(ctx context.Context, b *launch.Backend, id string) e
 			return err
 		}
 		if s.launcher.Remote != nil {
-			b.Ended(ctx, id, launch.CancelPatience)
+			b.AwaitCancelled(ctx, id)
 		}
 	}
 	return s.printCancelled(id, "is being cancelled")

@@ -16,7 +16,6 @@ import (
 )
 
 func (s *session) nasCommand() *cobra.Command {
-	var job jobs.Subnets
 	var sf startFlags
 	cmd := &cobra.Command{
 		Use:   "nas [MODEL]",
@@ -52,7 +51,7 @@ is the current step. Every flag can also be a key of a YAML file given with -f.`
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	subnetsFlags(f, &job)
+	subnetsFlags(f, &jobs.Subnets{})
 	f.StringVarP(&sf.file, "file", "f", "", "YAML file with the job")
 	f.StringVar(&sf.Out, "out", "", "folder for all steps (default: runs/ID in the data folder)")
 	f.BoolVar(&sf.Resume, "resume", false, "resume the job in --out, or the same job as before")
@@ -114,17 +113,11 @@ func (s *session) nas(ctx context.Context, r resolve.Request[jobs.Subnets], on l
 			return err
 		}
 	}
-	if err := s.launcher.OpenStore(ctx, p.Folder); err != nil {
-		return err
-	}
 	return s.launcher.Execute(ctx, launch.Order{Kind: catalog.Subnets, At: p.Location, Workers: 1, Resume: r.Resume, Ports: on}, launch.Steps{
 		Write: func() error { return p.Job.Write(p.Folder) },
-		Start: func(b *launch.Backend) (err error) {
-			in := payload.SubnetsInput{Folder: p.Folder, ID: p.ID, Model: p.Job.ModelName(), Seed: p.Job.Seed, Attributes: s.launcher.Attributes(ctx, b)}
-			if in.Tuning, err = s.launcher.PrepareStore(ctx, b, p.Location); err != nil {
-				return err
-			}
-			_, err = workflows.StartSubnets(ctx, b.Client, in)
+		Start: func(b *launch.Backend, attributes bool, t payload.Tuning) error {
+			in := payload.SubnetsInput{Folder: p.Folder, ID: p.ID, Model: p.Job.ModelName(), Seed: p.Job.Seed, Attributes: attributes, Tuning: t}
+			_, err := workflows.StartSubnets(ctx, b.Client, in)
 			return err
 		},
 		Print: func(b *launch.Backend, took time.Duration) error { return s.printer.PrintSubnets(p, b, took) },

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -92,9 +91,9 @@ func (ln *Launcher) wentOn(ctx context.Context, folder string) bool {
 		return true
 	}
 	id, err := jobs.ReadID(folder)
-	_, unkept := os.Stat(filepath.Join(folder, jobdir.Journal))
+	kept := catalog.Exists(filepath.Join(folder, jobdir.Journal))
 	there := *ln
-	if at, _ := catalog.ReachedBy(folder); at >= catalog.ReachedStop || err != nil || unkept != nil || there.UseJobServer(folder) != nil {
+	if at, _ := catalog.ReachedBy(folder); at >= catalog.ReachedStop || err != nil || !kept || there.UseJobServer(folder) != nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, glanceTime)

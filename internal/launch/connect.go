@@ -10,14 +10,15 @@ import (
 	"strings"
 	"time"
 
-	"go.temporal.io/api/serviceerror"
-	"go.temporal.io/api/workflowservice/v1"
+	"log/slog"
+
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/contrib/envconfig"
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/log"
 
 	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/devserver"
 	"github.com/paretopress/paretopress/internal/devserver/lease"
 	"github.com/paretopress/paretopress/internal/durable"
@@ -112,19 +113,18 @@ func (ln *Launcher) Elsewhere() bool {
 
 // temporalFile returns the path of Temporal's configuration file, or "" if there is none.
 func (ln *Launcher) temporalFile() string {
-	file := ln.Getenv("TEMPORAL_CONFIG_FILE")
-	if file == "" {
-		for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "AppData"} { // by which the library finds it
-			if ln.Getenv(name) != os.Getenv(name) {
-				return ""
-			}
+	if file := ln.Getenv("TEMPORAL_CONFIG_FILE"); file != "" {
+		return file
+	}
+	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "AppData"} { // by which the library finds it
+		if ln.Getenv(name) != os.Getenv(name) {
+			return ""
 		}
-		file = envconfig.DefaultConfigFilePath()
 	}
-	if _, err := os.Stat(file); err != nil && ln.Getenv("TEMPORAL_CONFIG_FILE") == "" {
-		return ""
+	if file := envconfig.DefaultConfigFilePath(); catalog.Exists(file) {
+		return file
 	}
-	return file
+	return ""
 }
 
 // ErrNoServer means that no server runs that could answer.
@@ -139,19 +139,6 @@ var errNoNamespace = errors.New("no namespace")
 // Connect connects to a running server: the one that the user named, or else the one that another
 // process runs on the data folder.
 func (ln *Launcher) Connect(ctx context.Context) (*Backend, error) {
-	b, err := ln.find(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if err := b.checkNamespace(ctx); err != nil {
-		b.Client.Close()
-		return nil, err
-	}
-	return b, nil
-}
-
-// find is connect without a look at the namespace.
-func (ln *Launcher) find(ctx context.Context) (*Backend, error) {
 	if ln.Elsewhere() {
 		return ln.dial(ctx, client.Options{}, "")
 	}
@@ -168,7 +155,7 @@ func (ln *Launcher) find(ctx context.Context) (*Backend, error) {
 		return nil, fault.Usage("process %d serves data folder %s, and %w", info.PID, ln.Catalog.Data, err)
 	}
 	// TLS settings and API keys in the environment are not meant for our own server.
-	b, err := ln.dial(ctx, client.Options{HostPort: info.Address, Namespace: ln.namespaceOr(devserver.DefaultNamespace)}, info.UI)
+	b, err := ln.dial(ctx, client.Options{HostPort: info.Address, Namespace: cmp.Or(ln.Namespace, devserver.DefaultNamespace)}, info.UI)
 	switch now, ok := lease.Lookup(ln.Catalog.Data); {
 	case err == nil:
 		b.other = info
@@ -204,13 +191,8 @@ func (ln *Launcher) dial(ctx context.Context, o client.Options, ui string) (*Bac
 		if err != nil {
 			return nil, fault.Usage("Temporal configuration: %w", err)
 		}
-		if ln.Address != "" {
-			o.HostPort = ln.Address
-		}
-		if ln.Namespace != "" {
-			o.Namespace = ln.Namespace
-		}
-		o.HostPort = withPort(o.HostPort)
+		o.HostPort = withPort(cmp.Or(ln.Address, o.HostPort))
+		o.Namespace = cmp.Or(ln.Namespace, o.Namespace, client.DefaultNamespace)
 	}
 	keys, err := ln.Keys()
 	if err != nil {
@@ -224,7 +206,7 @@ func (ln *Launcher) dial(ctx context.Context, o client.Options, ui string) (*Bac
 	if ln.Log != nil {
 		o.Interceptors = append(o.Interceptors, joblog.New(ln.Log))
 	}
-	o.Logger = quietLogger{}
+	o.Logger = log.NewStructuredLogger(slog.New(slog.DiscardHandler)) // commands report errors themselves
 	if err := checkCertificates(o.ConnectionOptions); err != nil {
 		return nil, err
 	}
@@ -251,16 +233,9 @@ func (ln *Launcher) dial(ctx context.Context, o client.Options, ui string) (*Bac
 		}
 		return nil, fmt.Errorf("%w at %s%s: %w", errNoAnswer, o.HostPort, by, err)
 	}
-	if o.Namespace == "" {
-		o.Namespace = client.DefaultNamespace
-	}
-	// Other errors than that it is missing are left to the calls that need it: some may not ask for
-	// it.
-	_, err = c.WorkflowService().DescribeNamespace(bounded, &workflowservice.DescribeNamespaceRequest{Namespace: o.Namespace})
-	if missing := (*serviceerror.NamespaceNotFound)(nil); errors.As(err, &missing) {
+	if err := checkNamespace(bounded, c, o); err != nil {
 		c.Close()
-		return nil, fmt.Errorf("the Temporal server at %s has %w %s: name another one with --namespace, or create it with: temporal operator namespace create --address %s --namespace %s",
-			o.HostPort, errNoNamespace, o.Namespace, o.HostPort, jobs.ShellWord(o.Namespace))
+		return nil, err
 	}
 	return &Backend{Client: c, Namespace: o.Namespace, Address: o.HostPort, ui: ui, payloads: o.DataConverter, unreadable: unreadable, warn: ln.Say}, nil
 }
@@ -278,7 +253,7 @@ func (ln *Launcher) serve(ctx context.Context, o devserver.Options, slots, threa
 		return nil, err
 	}
 	o.DataDir = ln.Catalog.Data
-	o.Namespace = ln.namespaceOr(devserver.DefaultNamespace)
+	o.Namespace = cmp.Or(ln.Namespace, devserver.DefaultNamespace)
 	if err := durable.CheckSpace(ln.Catalog.Data, firstRoom); err != nil {
 		return nil, fmt.Errorf("no room for the server's database, choose another disk with --data: %w", err)
 	}
@@ -319,26 +294,29 @@ func (ln *Launcher) startWorkers(b *Backend, slots, threads int) error {
 	o := ln.Resolver.Options()
 	o.Slots, o.Threads = slots, threads
 	o.Hub.Verify = ln.daemon != nil && ln.Remote != nil // a damaged model would fail the jobs of others
-	var w *evalworker.Worker
-	var err error
 	if ln.Remote == nil {
-		w, err = evalworker.New(b.Client, o)
-	} else if home, e := ln.homeID(); e != nil && ln.daemon == nil { // on a full disk it is the home of no folder
-		err = e
-	} else {
-		if card, ok := ln.Resolver.Card(context.Background()); ok {
-			ln.Remote.Card = cmp.Or(card.Description, card.Name)
+		w, err := evalworker.New(b.Client, o)
+		if err != nil {
+			return err
 		}
-		w, err = evalworker.NewRemote(b.Client, o, ln.Remote, home, true)
-		if err == nil && b.Embedded() {
-			w.AlsoLocal(b.Client)
-		}
-		if err == nil && ln.daemon != nil {
-			w.Stay(ln.service(b))
-		}
+		return ln.startWorker(b, w)
 	}
+	home, err := ln.homeID()
+	if err != nil && ln.daemon == nil { // on a full disk it is the home of no folder
+		return err
+	}
+	if card, ok := ln.Resolver.Card(context.Background()); ok {
+		ln.Remote.Card = cmp.Or(card.Description, card.Name)
+	}
+	w, err := evalworker.NewRemote(b.Client, o, ln.Remote, home, true)
 	if err != nil {
 		return err
+	}
+	if b.Embedded() {
+		w.AlsoLocal(b.Client)
+	}
+	if ln.daemon != nil {
+		w.Stay(ln.service(b))
 	}
 	return ln.startWorker(b, w)
 }
@@ -360,21 +338,14 @@ func (ln *Launcher) startWorker(b *Backend, w *evalworker.Worker) error {
 	return nil
 }
 
-// Attributes registers the search attributes, by which runs can be found by model and phase in the
+// attributes registers the search attributes, by which runs can be found by model and phase in the
 // UI, and reports whether the namespace has them; it may not allow it.
-func (ln *Launcher) Attributes(ctx context.Context, b *Backend) bool {
+func (ln *Launcher) attributes(ctx context.Context, b *Backend) bool {
 	err := workflows.RegisterAttributes(ctx, b.Client, b.Namespace)
 	if err != nil && ctx.Err() == nil {
 		ln.Say("note    the job runs without search attributes, which docs/temporal.md lists for the namespace's owner: %s", ui.OneLine(err))
 	}
 	return err == nil
-}
-
-func (ln *Launcher) namespaceOr(def string) string {
-	if ln.Namespace != "" {
-		return ln.Namespace
-	}
-	return def
 }
 
 // RunURL returns the URL of a job's page in the Temporal UI, or "" if the UI's address is not
@@ -405,19 +376,6 @@ func (e environment) LookupEnv(name string) (string, bool) {
 	v := e(name)
 	return v, v != ""
 }
-
-// quietLogger discards the log of the SDK: commands report errors themselves.
-type quietLogger struct{}
-
-var _ log.Logger = quietLogger{}
-
-func (quietLogger) Debug(string, ...any) {}
-
-func (quietLogger) Info(string, ...any) {}
-
-func (quietLogger) Warn(string, ...any) {}
-
-func (quietLogger) Error(string, ...any) {}
 
 // ResumeCommand returns the command that resumes a job.
 func (ln *Launcher) ResumeCommand(id string) string {

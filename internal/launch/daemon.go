@@ -63,9 +63,9 @@ func (ln *Launcher) Stay(ctx context.Context, d *Daemon, run func() error) error
 		return fault.BadSetting("log", "%q is neither text nor json", d.Format)
 	}
 	ln.Log, ln.daemon, d.said = slog.New(handler).With("machine", machine.Name()), d, map[string]bool{}
-	pages, err := ln.serveMetrics(d)
+	stop, err := ln.serveMetrics(d)
 	if err == nil {
-		defer pages.Close()
+		defer stop()
 		err = run()
 	}
 	if errors.Is(err, fault.ErrUsage) && d.Format == "text" { // for whoever has typed the command
@@ -195,22 +195,20 @@ func (ln *Launcher) RunServer(ctx context.Context, o devserver.Options, workers 
 	if err != nil {
 		return err
 	}
+	defer b.Close()
 	if ln.JSON {
 		err = ln.PrintJSON(map[string]string{"address": b.Address, "ui": b.ui, "data": ln.Catalog.Data})
 	} else {
 		_, err = fmt.Fprintf(ln.Stdout, "server  %s\nui      %s\ndata    %s\nstop    Ctrl-C; runs continue when the server is started again\n", b.Address, b.ui, ln.Catalog.Data)
 	}
 	for ln.tend(ctx, b); err == nil; {
-		select {
-		case <-ctx.Done():
+		if !pause(ctx) {
 			ln.Say("stopping")
-			err = ui.ErrInterrupted
-		case <-time.After(pollInterval):
-			ln.tend(ctx, b)
-			err = ln.renewStore(ctx, b, workers, runtime.GOMAXPROCS(0))
+			return ui.ErrInterrupted
 		}
+		ln.tend(ctx, b)
+		err = ln.renewStore(ctx, b, workers, runtime.GOMAXPROCS(0))
 	}
-	b.Close()
 	return err
 }
 
@@ -240,19 +238,15 @@ func (ln *Launcher) RunWorker(ctx context.Context, slots, threads int, wait bool
 	if err != nil {
 		return err
 	}
+	defer b.Close()
 	if err := ln.startWorkers(b, slots, threads); err != nil {
-		b.Close()
 		return err
 	}
 	ln.Say("%d evaluations at once on %d threads for jobs %s of the server at %s; Ctrl-C stops them, and other workers take over", slots, threads, ln.whichJobs(), b.Address)
 	for ctx.Err() == nil {
 		ln.tend(ctx, b)
-		select {
-		case <-ctx.Done():
-		case <-time.After(pollInterval):
-		}
+		pause(ctx)
 		if err := ln.renewStore(ctx, b, slots, threads); ctx.Err() == nil && err != nil {
-			b.Close()
 			return err
 		}
 		if ctx.Err() != nil || !ln.moved(b) {
@@ -265,11 +259,9 @@ func (ln *Launcher) RunWorker(ctx context.Context, slots, threads int, wait bool
 			err = ln.startWorkers(b, slots, threads)
 		}
 		if ctx.Err() == nil && err != nil {
-			b.Close()
 			return err
 		}
 	}
 	ln.Say("stopping")
-	b.Close()
 	return ui.ErrInterrupted
 }

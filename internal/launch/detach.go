@@ -167,7 +167,7 @@ func (ln *Launcher) detachFolder(ctx context.Context, p resolve.RunPlan) error {
 func (ln *Launcher) hostedInput(ctx context.Context, b *Backend, journal string, p resolve.RunPlan) payload.RunInput {
 	in := p.Input()
 	in.Folder, in.Target = payload.HostedPrefix+journal, catalog.TargetOf(p.Job)
-	in.Store, in.Attributes, in.Tuning = ln.storeAddress(), ln.Attributes(ctx, b), ln.Tuning()
+	in.Store, in.Attributes, in.Tuning = ln.storeAddress(), ln.attributes(ctx, b), ln.Tuning()
 	in.Tuning.Queues = payload.Queues{Home: workflows.HostQueue(ln.Remote.Store.ID()), Pool: workflows.PoolQueue(ln.Remote.Store.ID())}
 	return in
 }
@@ -208,7 +208,7 @@ func (ln *Launcher) journalOf(ctx context.Context, j workflows.Job) (string, err
 	return all[len(all)-1].Name, nil
 }
 
-// TakeOver starts a run anew from its folder in the store, with the key and the team that it had.
+// takeOver starts a run anew from its folder in the store, with the key and the team that it had.
 func (ln *Launcher) takeOver(ctx context.Context, b *Backend, j workflows.Job) (in payload.RunInput, err error) {
 	journal, err := ln.journalOf(ctx, j)
 	if err != nil {

@@ -19,10 +19,6 @@ func MayPass(err error) bool {
 			return true
 		}
 	}
-	var (
-		unavailable *serviceerror.Unavailable
-		late        *serviceerror.DeadlineExceeded
-		exhausted   *serviceerror.ResourceExhausted
-	)
-	return workflows.Unavailable(err) || errors.As(err, &unavailable) || errors.As(err, &late) || errors.As(err, &exhausted)
+	return workflows.Unavailable(err) || errors.As(err, new(*serviceerror.Unavailable)) ||
+		errors.As(err, new(*serviceerror.DeadlineExceeded)) || errors.As(err, new(*serviceerror.ResourceExhausted))
 }

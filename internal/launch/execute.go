@@ -22,8 +22,10 @@ import (
 
 // Steps are the steps of execute that differ between runs and trainings.
 type Steps struct {
-	Write func() error                        // writes the job's file into its folder
-	Start func(b *Backend) error              // starts the workflow or attaches to it
+	Write func() error // writes the job's file into its folder
+	// Start starts the workflow or attaches to it. attributes says that the namespace has the
+	// search attributes.
+	Start func(b *Backend, attributes bool, t payload.Tuning) error
 	Print func(*Backend, time.Duration) error // prints the result
 }
 
@@ -48,7 +50,7 @@ type Ports struct{ Server, UI int }
 // end and prints the result.
 func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 	k, p, workers := o.Kind, o.At, o.Workers
-	if err := ln.Team.check(); err != nil {
+	if err := cmp.Or(ln.OpenStore(ctx, p.Folder), ln.Team.check()); err != nil {
 		return err
 	}
 	if p.Exists {
@@ -62,7 +64,7 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 	if err != nil {
 		return err
 	}
-	defer func() { b.Close() }()
+	defer b.Close()
 	folder, running, err := b.Running(ctx, p.ID)
 	if err != nil {
 		return err
@@ -89,7 +91,7 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 	if err := ln.Catalog.Create(p, do.Write); err != nil {
 		return err
 	}
-	if err := do.Start(b); err != nil {
+	if err := ln.start(ctx, b, p, do); err != nil {
 		if ctx.Err() != nil { // it may have been started
 			return ln.leave(b, k, p, o.quick)
 		}
@@ -125,7 +127,7 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 			break
 		}
 		ln.Say("the store was emptied: the job goes on from its folder")
-		if err = ln.goOn(ctx, b, p.ID, workers, do.Start); err != nil {
+		if err = ln.goOn(ctx, b, o, do); err != nil {
 			break
 		}
 	}
@@ -159,20 +161,43 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 	return do.Print(b, time.Since(began))
 }
 
+// start notes in a job's folder where the job runs, starts the worker that the folder needs if
+// there is a store, and starts the job.
+func (ln *Launcher) start(ctx context.Context, b *Backend, at catalog.Location, do Steps) error {
+	attributes, t := ln.attributes(ctx, b), ln.Tuning()
+	if err := ln.recordPlace(ctx, b, at); err != nil {
+		return err
+	}
+	if ln.Remote != nil {
+		if err := ln.keepStore(at.Folder); err != nil {
+			return err
+		}
+		home, err := ln.homeID()
+		if err == nil {
+			err = ln.startHome(b)
+		}
+		if err != nil {
+			return err
+		}
+		t.Queues = payload.Queues{Home: workflows.HomeQueue(home), Pool: workflows.PoolQueue(ln.Remote.Store.ID())}
+	}
+	return do.Start(b, attributes, t)
+}
+
 // goOn starts a job anew whose store was emptied.
-func (ln *Launcher) goOn(ctx context.Context, b *Backend, id string, workers int, start func(*Backend) error) error {
-	if err := workflows.Halt(ctx, b.Client, id, "its store was emptied"); err != nil {
+func (ln *Launcher) goOn(ctx context.Context, b *Backend, o Order, do Steps) error {
+	if err := workflows.Halt(ctx, b.Client, o.At.ID, "its store was emptied"); err != nil {
 		return err
 	}
 	if err := ln.reopenStore(ctx, b); err != nil {
 		return err
 	}
 	if b.Embedded() {
-		if err := ln.startWorkers(b, workers, runtime.GOMAXPROCS(0)); err != nil {
+		if err := ln.startWorkers(b, o.Workers, runtime.GOMAXPROCS(0)); err != nil {
 			return err
 		}
 	}
-	return start(b)
+	return ln.start(ctx, b, o.At, do)
 }
 
 // maxRenewals is how often a job goes on by itself after its store was emptied. A rule of a bucket
@@ -228,7 +253,7 @@ func (ln *Launcher) reach(ctx context.Context, o devserver.Options, workers int,
 	o.Embedded = true
 	for began := time.Now(); ; time.Sleep(pollInterval) {
 		b, err := ln.Connect(ctx)
-		if err == nil && ln.daemon == nil && len(ln.Resolver.Commands) > 0 { // which no other process may run
+		if err == nil && len(ln.Resolver.Commands) > 0 { // which no other process may run
 			if err := ln.startWorkers(b, workers, runtime.GOMAXPROCS(0)); err != nil {
 				b.Close()
 				return nil, err

@@ -24,6 +24,16 @@ const (
 	statusTimeout = 10 * time.Second
 )
 
+// pause waits for [pollInterval], and reports whether ctx has lasted so long.
+func pause(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(pollInterval):
+		return true
+	}
+}
+
 // errOutOfSight means that a job goes on without this command.
 var errOutOfSight = errors.New("the job continues, but its progress cannot be read")
 
@@ -48,8 +58,8 @@ func (ln *Launcher) Follow(ctx context.Context, b *Backend, id string, again fun
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			var refused *serviceerror.FailedPrecondition // as for a history that cannot be decrypted
-			if cause := b.unreadable.cause(); cause != nil && errors.As(err, &refused) {
+			refused := errors.As(err, new(*serviceerror.FailedPrecondition)) // as for a history that cannot be decrypted
+			if cause := b.unreadable.cause(); cause != nil && refused {
 				return fmt.Errorf("%w: %w", errOutOfSight, cause)
 			}
 			if err == nil {
@@ -134,15 +144,10 @@ var errCancelled = errors.New("the run was cancelled")
 
 // runError turns the error of a workflow into one for the user.
 func runError(err error) error {
-	if err == nil {
-		return nil
-	}
-	var canceled *temporal.CanceledError
-	if errors.As(err, &canceled) {
+	switch {
+	case errors.As(err, new(*temporal.CanceledError)):
 		return errCancelled
-	}
-	var terminated *temporal.TerminatedError
-	if errors.As(err, &terminated) {
+	case errors.As(err, new(*temporal.TerminatedError)):
 		return errors.New("the run was terminated in Temporal")
 	}
 	return workflows.Cause(err)
@@ -161,8 +166,7 @@ var errOtherKey = errors.New("encrypted with another key")
 // not know it, and its folder.
 func (b *Backend) Execution(ctx context.Context, id string) (folder string, status enumspb.WorkflowExecutionStatus, err error) {
 	d, err := b.Client.DescribeWorkflowExecution(ctx, id, "")
-	var missing *serviceerror.NotFound
-	if errors.As(err, &missing) {
+	if errors.As(err, new(*serviceerror.NotFound)) {
 		return "", status, nil
 	}
 	if err != nil {

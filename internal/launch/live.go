@@ -18,13 +18,13 @@ import (
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
-// CancelPatience is how long a cancelled job with a store may take for the report of what it has
+// cancelPatience is how long a cancelled job with a store may take for the report of what it has
 // found, which only this machine can write.
-const CancelPatience = 20 * time.Second
+const cancelPatience = 20 * time.Second
 
-// Ended waits until a job has ended, at most the given time.
-func (b *Backend) Ended(ctx context.Context, id string, patience time.Duration) {
-	for began := time.Now(); ctx.Err() == nil && time.Since(began) < patience; time.Sleep(pollInterval) {
+// AwaitCancelled waits until a cancelled job has ended, at most [cancelPatience].
+func (b *Backend) AwaitCancelled(ctx context.Context, id string) {
+	for began := time.Now(); ctx.Err() == nil && time.Since(began) < cancelPatience; time.Sleep(pollInterval) {
 		if _, running, err := b.Running(ctx, id); err == nil && !running {
 			return
 		}
@@ -174,16 +174,14 @@ func (b *Backend) LiveRow(ctx context.Context, row *catalog.Row) error {
 			row.Why = "a worker takes it over after some minutes, or at once after: paretopress jobs resume " + row.ID
 		}
 	}
-	if t := st.Training; t != nil {
-		row.Tokens, row.Budget = t.Learnt(row.Budget)
-		return nil
-	}
-	if st.Subnets != nil {
-		return nil
-	}
-	row.Budget = st.Budget
-	if st.Search != nil {
-		row.Tokens = st.Search.Tokens
+	switch {
+	case st.Training != nil:
+		row.Tokens, row.Budget = st.Training.Learnt(row.Budget)
+	case st.Subnets != nil:
+	case st.Search != nil:
+		row.Tokens, row.Budget = st.Search.Tokens, st.Budget
+	default:
+		row.Budget = st.Budget
 	}
 	return nil
 }

@@ -48,9 +48,9 @@ func (d *Daemon) health(data string) (h health) {
 
 // serveMetrics counts what the workers of this process do, and serves that and their health at the
 // address of --metrics. Without one it does nothing.
-func (ln *Launcher) serveMetrics(d *Daemon) (*page, error) {
+func (ln *Launcher) serveMetrics(d *Daemon) (stop func(), err error) {
 	if d.Metrics == "" {
-		return nil, nil
+		return func() {}, nil
 	}
 	ln.metrics = metrics.New()
 	data := ln.Catalog.Data
@@ -74,10 +74,10 @@ func (ln *Launcher) serveMetrics(d *Daemon) (*page, error) {
 			_ = json.NewEncoder(w).Encode(h) // the asker has gone
 		})
 	}
-	p, err := Listen("--metrics", d.Metrics, mux)
+	url, stop, err := Listen("--metrics", d.Metrics, mux)
 	if err != nil {
 		return nil, err
 	}
-	ln.Say("metrics at %s/metrics", p.URL())
-	return p, nil
+	ln.Say("metrics at %s/metrics", url)
+	return stop, nil
 }

@@ -96,9 +96,7 @@ func (ln *Launcher) AddRemoteStatus(ctx context.Context, row *catalog.Row, at Pl
 		there.moveTo(at)
 		bounded, cancel := context.WithTimeout(ctx, glanceTime)
 		defer cancel()
-		if b, err := there.Connect(bounded); err == nil {
-			other = b
-		}
+		other, _ = there.Connect(bounded) // nil with an error
 		others[at] = other
 	}
 	switch {

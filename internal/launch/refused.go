@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobs"
 )
 
 // handshakes notes what happens while a client connects by TLS. gRPC reports the errors as text,
@@ -146,17 +147,18 @@ func checkCertificates(o client.ConnectionOptions) error {
 	return nil
 }
 
-// checkNamespace returns an error if the server does not have the namespace of b, or refuses the
-// client there. Other commands of Temporal would say so one by one.
-func (b *Backend) checkNamespace(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
-	defer cancel()
-	_, err := b.Client.WorkflowService().DescribeNamespace(ctx, &workflowservice.DescribeNamespaceRequest{Namespace: b.Namespace})
-	switch serviceerror.ToStatus(err).Code() {
-	case codes.NotFound:
-		return fmt.Errorf("the Temporal server at %s has no namespace %s; --namespace or TEMPORAL_NAMESPACE names another", b.Address, b.Namespace)
-	case codes.PermissionDenied, codes.Unauthenticated:
-		return fmt.Errorf("the Temporal server at %s gives no access to namespace %s: %w", b.Address, b.Namespace, err)
+// checkNamespace returns an error if the server does not have the namespace of a client with the
+// options o, or refuses the client there. Other commands of Temporal would say so one by one.
+func checkNamespace(ctx context.Context, c client.Client, o client.Options) error {
+	_, err := c.WorkflowService().DescribeNamespace(ctx, &workflowservice.DescribeNamespaceRequest{Namespace: o.Namespace})
+	switch code := serviceerror.ToStatus(err).Code(); {
+	case errors.As(err, new(*serviceerror.NamespaceNotFound)):
+		return fmt.Errorf("the Temporal server at %s has %w %s: name another one with --namespace, or create it with: temporal operator namespace create --address %s --namespace %s",
+			o.HostPort, errNoNamespace, o.Namespace, o.HostPort, jobs.ShellWord(o.Namespace))
+	case code == codes.NotFound:
+		return fmt.Errorf("the Temporal server at %s has %w %s; --namespace or TEMPORAL_NAMESPACE names another", o.HostPort, errNoNamespace, o.Namespace)
+	case code == codes.PermissionDenied || code == codes.Unauthenticated:
+		return fmt.Errorf("the Temporal server at %s gives no access to namespace %s: %w", o.HostPort, o.Namespace, err)
 	}
 	return nil // what else is wrong, the next call says
 }

@@ -3,7 +3,6 @@ package launch
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -65,12 +64,9 @@ func (ln *Launcher) CarryOut(ctx context.Context, p resolve.RunPlan, o Order, en
 	o.Kind, o.At, o.Workers, o.Resume, o.quick = catalog.Run, p.Location, p.Job.Workers, p.Resume, p.Quick
 	err := ln.Execute(ctx, o, Steps{
 		Write: p.Write,
-		Start: func(b *Backend) (err error) {
+		Start: func(b *Backend, attributes bool, t payload.Tuning) error {
 			in := p.Input()
-			in.Attributes, in.Store = ln.Attributes(ctx, b), ln.storeAddress()
-			if in.Tuning, err = ln.PrepareStore(ctx, b, p.Location); err != nil {
-				return err
-			}
+			in.Attributes, in.Tuning, in.Store = attributes, t, ln.storeAddress()
 			return p.Start(ctx, b.Client, in)
 		},
 		Print: func(b *Backend, took time.Duration) error {
@@ -90,7 +86,7 @@ func (ln *Launcher) CarryOut(ctx context.Context, p resolve.RunPlan, o Order, en
 func (ln *Launcher) sayFiles(p resolve.RunPlan) {
 	result, _ := catalog.ReadResult(p.Folder) // without a front there is no file either
 	for _, f := range result.Files {
-		if _, err := os.Stat(f.Path); err == nil {
+		if catalog.Exists(f.Path) {
 			ln.Say("the best file of %s so far is %s", f.Size, f.Path)
 		}
 	}

@@ -22,7 +22,6 @@ import (
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/store"
-	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -34,7 +33,7 @@ const homeFile = "home"
 const storeCacheDir = "store-cache"
 
 // OpenStore opens the store of --store or, for a run that has begun, the store that its folder
-// names. Without one, s.remote stays nil.
+// names. Without one, ln.Remote stays nil.
 func (ln *Launcher) OpenStore(ctx context.Context, folder string) error {
 	if ln.Store == "" && folder != "" {
 		text, err := os.ReadFile(filepath.Join(folder, jobdir.Store))
@@ -132,20 +131,8 @@ func (ln *Launcher) WithLevels(ctx context.Context, folder, point string, do fun
 	return do()
 }
 
-// queues returns the queues of a run with a store; none without one.
-func (ln *Launcher) queues() (q payload.Queues, err error) {
-	if ln.Remote == nil {
-		return q, nil
-	}
-	home, err := ln.homeID()
-	return payload.Queues{Home: workflows.HomeQueue(home), Pool: workflows.PoolQueue(ln.Remote.Store.ID())}, err
-}
-
 // keepStore notes in a run's folder which store it has.
 func (ln *Launcher) keepStore(folder string) error {
-	if ln.Remote == nil {
-		return nil
-	}
 	return durable.Write(filepath.Join(folder, jobdir.Store), []byte(ln.storeAddress()+"\n"))
 }
 
@@ -158,27 +145,10 @@ func (ln *Launcher) storeAddress() string {
 	return ln.Store
 }
 
-// PrepareStore notes in a job's folder where the job runs, starts the worker that the folder needs
-// if there is a store, and returns the job's tuning.
-func (ln *Launcher) PrepareStore(ctx context.Context, b *Backend, at catalog.Location) (t payload.Tuning, err error) {
-	t = ln.Tuning()
-	if err := ln.recordPlace(ctx, b, at); err != nil {
-		return t, err
-	}
-	if err := ln.keepStore(at.Folder); err != nil {
-		return t, err
-	}
-	if err := ln.startHome(b); err != nil {
-		return t, err
-	}
-	t.Queues, err = ln.queues()
-	return t, err
-}
-
 // ServeHomeSteps lets this machine do what a job with a store leaves to the one that has its
 // folder, as long as the command runs. Without a store, or on another machine, it does nothing.
 func (ln *Launcher) ServeHomeSteps(ctx context.Context, b *Backend, folder string) error {
-	if _, err := os.Stat(filepath.Join(folder, jobdir.Store)); err != nil {
+	if !catalog.Exists(filepath.Join(folder, jobdir.Store)) {
 		return nil
 	}
 	if err := ln.OpenStore(ctx, folder); err != nil {

@@ -44,10 +44,7 @@ func (ln *Launcher) succeed(ctx context.Context, b *Backend, workers int) (*Back
 
 // portOf returns the port of an address, or 0 if it has none.
 func portOf(address string) int {
-	port, err := strconv.Atoi(address[strings.LastIndex(address, ":")+1:])
-	if err != nil {
-		return 0
-	}
+	port, _ := strconv.Atoi(address[strings.LastIndex(address, ":")+1:])
 	return port
 }
 
@@ -65,10 +62,8 @@ func (ln *Launcher) awaitServer(ctx context.Context, patience time.Duration, set
 		if settled(err) || time.Since(began) > patience {
 			return b, err
 		}
-		select {
-		case <-ctx.Done():
+		if !pause(ctx) {
 			return nil, ctx.Err()
-		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -110,7 +105,7 @@ func (ln *Launcher) trouble(ctx context.Context, b *Backend, silence *silence) s
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	if _, err := b.Client.CheckHealth(ctx, nil); err == nil || ctx.Err() != nil && errors.Is(ctx.Err(), context.Canceled) {
+	if _, err := b.Client.CheckHealth(ctx, nil); err == nil || errors.Is(ctx.Err(), context.Canceled) {
 		return ""
 	}
 	silence.told = now
