@@ -18,21 +18,6 @@ func (rs *Resolver) Forecast(ctx context.Context, p RunPlan) (forecast.Forecast,
 	return forecast.MeasureIn(ctx, h, p.Job, p.Searched)
 }
 
-// ForecastSeconds holds the durations of a forecast in seconds. The first file is there after Text
-// and Levels.
-type ForecastSeconds struct {
-	Text    float64 `json:"text"`
-	Levels  float64 `json:"levels"`
-	Search  float64 `json:"search"`
-	Refine  float64 `json:"refine"`
-	HeldOut float64 `json:"held_out"`
-}
-
-// SecondsOf returns the durations of a forecast.
-func SecondsOf(f forecast.Forecast) ForecastSeconds {
-	return ForecastSeconds{Text: f.Text.Seconds(), Levels: f.Levels.Seconds(), Search: f.Search.Seconds(), Refine: f.Refine.Seconds(), HeldOut: f.HeldOut.Seconds()}
-}
-
 // ForecastText formats a forecast: when the first answer is there, and what follows unless the run
 // is quick.
 func ForecastText(f forecast.Forecast, quick bool) string {

@@ -11,6 +11,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/forecast"
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/evalworker/training"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/internal/ui"
@@ -19,45 +20,68 @@ import (
 	"github.com/paretopress/paretopress/space"
 )
 
+// dryRunReport is the result of run --dry-run with --json.
+type dryRunReport struct {
+	Run      string   `json:"run"`
+	Folder   string   `json:"folder"`
+	Job      jobs.Run `json:"job"`
+	Cost     runCost  `json:"cost"`
+	Download int64    `json:"download_bytes,omitempty"` // of a model that is not here yet, like the next
+	Memory   int64    `json:"memory_bytes,omitempty"`
+	Notes    []string `json:"notes,omitempty"`
+	Unfit    string   `json:"unfit,omitempty"` // why the run would stop before any work or download
+	BesideJob
+}
+
+// newDryRunReport returns the report on a run. noRoom says why it does not fit on this machine, if
+// it does not.
+func newDryRunReport(p resolve.RunPlan, beside BesideJob, cost runCost, on resolve.SizeCheck, noRoom error) dryRunReport {
+	f := cost.Forecast
+	cost.BankBytes = f.Disk
+	cost.Seconds = forecastSeconds{Text: f.Text.Seconds(), Levels: f.Levels.Seconds(), Search: f.Search.Seconds(), Refine: f.Refine.Seconds(), HeldOut: f.HeldOut.Seconds()}
+	r := dryRunReport{Run: p.ID, Folder: p.Folder, Job: p.Job, Cost: cost, Notes: on.Remarks, BesideJob: beside}
+	if on.Pointless != nil && !p.Force {
+		r.Unfit = on.Pointless.Error()
+	} else if noRoom != nil {
+		r.Unfit = noRoom.Error()
+	}
+	return r
+}
+
+// printJob prints a job as its file has it, below a comment that says where it would be, and above
+// remarks on it.
+func (pr *Printer) printJob(k catalog.Kind, at catalog.Location, job any, remarks ...string) error {
+	data, err := yaml.Marshal(job)
+	if err != nil {
+		return err
+	}
+	pr.Printf("# %s %s in %s\n%s", k.Name, at.ID, at.Folder, data)
+	for _, remark := range remarks {
+		pr.Printf("# %s\n", remark)
+	}
+	return nil
+}
+
 // dryRunAhead prints the job and what it will take on a model that is not downloaded yet.
 func (pr *Printer) dryRunAhead(p resolve.RunPlan, beside BesideJob) error {
 	u := pr.Resolver.Ahead
 	o := pr.Resolver.Outlook(p.Job, u.Config)
-	on, unfit := resolve.FitsAhead(p.Job, u.Config, u.Bytes), ""
-	if err := pr.Resolver.CheckAhead(p.Job, u, o); err != nil {
-		unfit = err.Error()
-	}
-	if on.Pointless != nil && !p.Force {
-		unfit = on.Pointless.Error()
-	}
+	cost := runCost{Units: len(u.Config.Matrices()), SearchTokens: p.Job.Budget, SearchMACs: searchMACs(p.Job, u.Config)}
+	cost.Forecast = forecast.Forecast{Text: o.Text, Levels: o.Levels, Disk: o.Inputs + o.Files, DiskMost: o.Inputs + o.Files}
+	r := newDryRunReport(p, beside, cost, resolve.FitsAhead(p.Job, u.Config, u.Bytes), pr.Resolver.CheckAhead(p.Job, u, o))
 	if pr.JSON {
-		f := forecast.Forecast{Text: o.Text, Levels: o.Levels, Disk: o.Inputs + o.Files, DiskMost: o.Inputs + o.Files}
-		return pr.PrintJSON(struct {
-			Run      string   `json:"run"`
-			Folder   string   `json:"folder"`
-			Job      jobs.Run `json:"job"`
-			Cost     runCost  `json:"cost"`
-			Download int64    `json:"download_bytes"`
-			Memory   int64    `json:"memory_bytes"`
-			Notes    []string `json:"notes,omitempty"`
-			Unfit    string   `json:"unfit,omitempty"` // why the run would stop before the download
-			BesideJob
-		}{p.ID, p.Folder, p.Job, runCost{
-			Units: len(u.Config.Matrices()), BankBytes: f.Disk, SearchTokens: p.Job.Budget, SearchMACs: searchMACs(p.Job, u.Config), Forecast: f, Seconds: resolve.SecondsOf(f),
-		}, u.Bytes, o.Memory, on.Remarks, unfit, beside})
+		r.Download, r.Memory = u.Bytes, o.Memory
+		return pr.PrintJSON(r)
 	}
-	b, err := yaml.Marshal(p.Job)
-	if err != nil {
+	if err := pr.printJob(catalog.Run, p.Location, submission{p.Job, beside}, r.Notes...); err != nil {
 		return err
 	}
-	pr.Printf("# run %s in %s\n%s", p.ID, p.Folder, string(b)+beside.lines())
-	pr.printRemarks(on)
 	pr.Printf("# ahead   %s to download; then %s\n", ui.Megabytes(u.Bytes), resolve.OutlookText(o))
 	if note := resolve.TextNote(o.Text); note != "" {
 		pr.Printf("# note    %s\n", note)
 	}
-	if unfit != "" {
-		pr.Printf("# unfit   %s\n", unfit)
+	if r.Unfit != "" {
+		pr.Printf("# unfit   %s\n", r.Unfit)
 	}
 	pr.Printf("# note    estimated from the shapes of the model; once its weights are here, the run measures how long it takes\n")
 	return nil
@@ -105,38 +129,20 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 	} else if cost.Forecast, err = pr.Resolver.Forecast(ctx, p); err != nil {
 		return err
 	}
-	cost.BankBytes, cost.Seconds = cost.Forecast.Disk, resolve.SecondsOf(cost.Forecast)
-	unfit := ""
-	if err := resolve.CheckDisks(p.Job.Bank, cost.BankBytes, p.Folder, on.Files); err != nil {
-		unfit = err.Error()
-	}
-	if on.Pointless != nil && !p.Force {
-		unfit = on.Pointless.Error()
-	}
 	if note := resolve.TimeNote(p.Job.Time, cost.Forecast); note != "" {
 		on.Note("note    %s", note)
 	}
 	pr.Resolver.SayTemplate(p.Job, ck)
 	pr.Resolver.SayImportance(p.Job, ck)
+	r := newDryRunReport(p, beside, cost, on, resolve.CheckDisks(p.Job.Bank, cost.Forecast.Disk, p.Folder, on.Files))
 	if pr.JSON {
-		return pr.PrintJSON(struct {
-			Run    string   `json:"run"`
-			Folder string   `json:"folder"`
-			Job    jobs.Run `json:"job"`
-			Cost   runCost  `json:"cost"`
-			Notes  []string `json:"notes,omitempty"`
-			Unfit  string   `json:"unfit,omitempty"` // why the run would stop before any work
-			BesideJob
-		}{p.ID, p.Folder, p.Job, cost, on.Remarks, unfit, beside})
+		return pr.PrintJSON(r)
 	}
-	b, err := yaml.Marshal(p.Job)
-	if err != nil {
+	if err := pr.printJob(catalog.Run, p.Location, submission{p.Job, beside}, r.Notes...); err != nil {
 		return err
 	}
-	pr.Printf("# run %s in %s\n%s", p.ID, p.Folder, string(b)+beside.lines())
-	pr.printRemarks(on)
-	if unfit != "" {
-		pr.Printf("# stops   %s\n", unfit)
+	if r.Unfit != "" {
+		pr.Printf("# stops   %s\n", r.Unfit)
 	}
 	pr.Printf("# levels  %d for %d units\n", cost.Levels, cost.Units)
 	pr.Printf("# disk    %s\n", resolve.DiskText(cost.Forecast))
@@ -167,20 +173,10 @@ type BesideJob struct {
 	Weight float32 `json:"weight,omitempty" yaml:"weight,omitempty"`
 }
 
-// lines returns it as lines of a job's file.
-func (b BesideJob) lines() string {
-	data, err := yaml.Marshal(b)
-	if err != nil || b == (BesideJob{}) {
-		return ""
-	}
-	return string(data)
-}
-
-// printRemarks prints remarks as comments of a job.
-func (pr *Printer) printRemarks(on resolve.SizeCheck) {
-	for _, remark := range on.Remarks {
-		pr.Printf("# %s\n", remark)
-	}
+// submission is a job with what is said beside it, as YAML.
+type submission struct {
+	jobs.Run  `yaml:",inline"`
+	BesideJob `yaml:",inline"`
 }
 
 // sayRooms prints what caches leave to the weights of a job with a budget of memory.
@@ -216,11 +212,9 @@ func (pr *Printer) DryRunTraining(ctx context.Context, p resolve.TrainingPlan) e
 			Plan     training.Plan `json:"plan"`
 		}{p.ID, p.Folder, p.Job, plan})
 	}
-	b, err := yaml.Marshal(p.Job)
-	if err != nil {
+	if err := pr.printJob(catalog.Training, p.Location, p.Job); err != nil {
 		return err
 	}
-	pr.Printf("# training %s in %s\n%s", p.ID, p.Folder, b)
 	pr.Printf("# trains  %s weights of %d matrices, %s, learning rate %.3g\n", ui.Count(plan.Trainable), plan.Targets, plan.Method, plan.LearningRate)
 	pr.Printf("# learns  %d steps, %s tokens forward and backward, from %d examples", plan.Steps, ui.Count(plan.Tokens), plan.Examples)
 	if plan.Cut > 0 || plan.Left > 0 {
@@ -249,14 +243,23 @@ type runCost struct {
 	SearchTokens int64   `json:"search_tokens"` // on which candidates are evaluated
 	SearchMACs   float64 `json:"search_macs"`   // multiply-adds for these tokens, with the dense head for the KL
 
-	Forecast forecast.Forecast       `json:"forecast"` // durations in nanoseconds, on this machine
-	Seconds  resolve.ForecastSeconds `json:"seconds"`  // the same durations
+	Forecast forecast.Forecast `json:"forecast"` // durations in nanoseconds, on this machine
+	Seconds  forecastSeconds   `json:"seconds"`  // the same durations
+}
+
+// forecastSeconds holds the durations of a forecast in seconds. The first file is there after Text
+// and Levels.
+type forecastSeconds struct {
+	Text    float64 `json:"text"`
+	Levels  float64 `json:"levels"`
+	Search  float64 `json:"search"`
+	Refine  float64 `json:"refine"`
+	HeldOut float64 `json:"held_out"`
 }
 
 // estimate returns the cost of a job on a model.
 func estimate(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (runCost, error) {
-	cost := runCost{SearchTokens: job.Budget}
-	cost.Units = len(searched.Units)
+	cost := runCost{Units: len(searched.Units), SearchTokens: job.Budget, SearchMACs: searchMACs(job, ck.Config())}
 	parsed, err := space.Levels(searched)
 	if err != nil {
 		return cost, err
@@ -268,7 +271,6 @@ func estimate(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (runCo
 			}
 		}
 	}
-	cost.SearchMACs = searchMACs(job, ck.Config())
 	return cost, nil
 }
 

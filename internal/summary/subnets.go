@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/internal/catalog"
@@ -83,24 +81,22 @@ func (pr *Printer) DryRunSubnets(ctx context.Context, p resolve.SubnetsPlan) err
 			Steps  []subnetsCost `json:"steps"`
 		}{p.ID, p.Folder, p.Job, costs})
 	}
-	b, err := yaml.Marshal(p.Job)
-	if err != nil {
+	if err := pr.printJob(catalog.Subnets, p.Location, p.Job); err != nil {
 		return err
 	}
-	text := fmt.Sprintf("# search %s in %s\n%s", p.ID, p.Folder, b)
 	all := time.Duration(0)
 	for _, c := range costs {
-		text += fmt.Sprintf("# %-11s %s", c.Step, c.Does)
+		pr.Printf("# %-11s %s", c.Step, c.Does)
 		if c.SearchTokens > 0 {
-			text += fmt.Sprintf(", %s tokens of candidates", ui.Count(c.SearchTokens))
+			pr.Printf(", %s tokens of candidates", ui.Count(c.SearchTokens))
 		}
 		if c.TrainedTokens > 0 {
-			text += fmt.Sprintf(", %s tokens forward and backward", ui.Count(c.TrainedTokens))
+			pr.Printf(", %s tokens forward and backward", ui.Count(c.TrainedTokens))
 		}
-		text += "\n"
+		pr.Printf("\n")
 		all += c.Takes
 	}
-	_, err = fmt.Fprintf(pr.Stdout, "%s# takes       up to %s on this machine\n", text, ui.About(all))
+	_, err = fmt.Fprintf(pr.Stdout, "# takes       up to %s on this machine\n", ui.About(all))
 	return err
 }
 
