@@ -47,7 +47,7 @@ func Compress(ctx context.Context, job Job, o Options) (Result, error) {
 	case o.Client != nil:
 		// Its workflow goes on without this call, so the folder must not say that it stands still.
 		if err = catalog.MarkStopped(p.Folder, ""); err == nil {
-			end, err = onServer(ctx, rs, p, o.Client)
+			end, err = onServer(ctx, rs, p, o.Client, work)
 		}
 		err = ui.OrInterrupted(ctx, err)
 	default:
@@ -100,9 +100,7 @@ func noteEnd(ctx context.Context, folder string, err error) error {
 const pollInterval = 500 * time.Millisecond
 
 // onServer starts the workflow of a run or attaches to it, and works on it until it ends.
-func onServer(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, c client.Client) (end payload.RunResult, err error) {
-	o := rs.Options()
-	o.Slots = p.Job.Workers
+func onServer(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, c client.Client, o evalworker.Options) (end payload.RunResult, err error) {
 	worker, err := evalworker.New(c, o)
 	if err == nil {
 		err = worker.Start()

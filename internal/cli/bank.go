@@ -28,7 +28,6 @@ func (s *session) bankCommand() *cobra.Command {
 		Args:  exactArgs(0, ""),
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	var job jobs.Run
 	build := &cobra.Command{
 		Use:   "build",
 		Short: "Build the bank that a run would need, in this process and without a server",
@@ -38,12 +37,10 @@ not built again, and a run of the same model, text and space finds them all.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return s.bankBuild(cmd.Context(), cmd.Flags()) },
 	}
 	build.Flags().SortFlags = false
-	jobFlags(build.Flags(), &job)
+	jobFlags(build.Flags(), &jobs.Run{})
 	memoryFlags(build.Flags(), &s.resolver.Cache)
 	for _, unused := range []string{"method", "schedule", "budget", "seed", "name", "held-out-text", "task", "heal", "heal-method", "heal-density", "heal-rank", "heal-learning-rate", "heal-steps"} {
-		if err := build.Flags().MarkHidden(unused); err != nil {
-			panic(err) // the flag was defined above
-		}
+		build.Flags().Lookup(unused).Hidden = true
 	}
 	cmd.AddCommand(build, s.bankImportCommand(), s.surveyCommand(),
 		&cobra.Command{Use: "ls [BANK]", Short: "List the banks with their sizes, or the units and levels of one", Args: cobra.ArbitraryArgs,
@@ -91,11 +88,6 @@ func (s *session) newBankJob(ctx context.Context, flags *pflag.FlagSet) (*bankJo
 	return &bankJob{folder, evalworker.NewWorkbench(evalworker.Options{Slots: 1, Cache: s.resolver.Cache.Size(), Hub: s.resolver.Hub()}), s.NewProgress()}, nil
 }
 
-// reporter reports the progress of a step.
-func (b *bankJob) reporter(label string) evalworker.Reporter {
-	return func(now payload.Progress) { b.progress.Report(label, now.Unit, now.Done, now.Total, now.Note) }
-}
-
 // close removes the folder. The bank stays.
 func (b *bankJob) close() {
 	b.progress.Close()
@@ -110,15 +102,15 @@ func (s *session) bankBuild(ctx context.Context, flags *pflag.FlagSet) error {
 		return err
 	}
 	defer b.close()
-	folder, w, p, reporter := b.folder, b.bench, b.progress, b.reporter
-	prepared, err := w.Prepare(ctx, payload.PrepareInput{Folder: folder, Whole: true}, reporter("prepare"))
+	folder, w, p := b.folder, b.bench, b.progress
+	prepared, err := w.Prepare(ctx, payload.PrepareInput{Folder: folder, Whole: true}, p.Reporter("prepare"))
 	if err != nil {
 		return err
 	}
 	p.Finish("prepare", prepared.Model+"; "+prepared.SpaceText)
 	sum := payload.BankResult{}
 	for _, r := range prepared.Ranges {
-		res, err := w.BuildLevels(ctx, payload.BuildLevelsInput{Folder: folder, From: r[0], To: r[1]}, reporter("bank"))
+		res, err := w.BuildLevels(ctx, payload.BuildLevelsInput{Folder: folder, From: r[0], To: r[1]}, p.Reporter("bank"))
 		if err != nil {
 			return err
 		}
@@ -233,18 +225,16 @@ func (s *session) bankVerify(ctx context.Context, dir string) error {
 		return err
 	}
 	defer b.Close()
-	p := s.NewProgress()
 	var checked int64
-	err = b.Verify(ctx, func(done, total int64) {
-		checked = total
-		p.Report("verify", "bytes", done, total, "")
+	err = s.Step("verify", func(report payload.Reporter) error {
+		return b.Verify(ctx, func(done, total int64) {
+			checked = total
+			report(payload.Progress{Done: done, Total: total, Unit: "bytes"})
+		})
 	})
 	if err != nil {
-		p.Close()
 		return err
 	}
-	p.Finish("verify", "")
-	p.Close()
 	if s.JSON {
 		return s.PrintJSON(map[string]any{"bank": dir, "id": b.Header().ID(), "bytes": checked, "ok": true})
 	}

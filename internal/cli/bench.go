@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"strconv"
 	"strings"
 	"time"
 
@@ -17,10 +16,8 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/kernel"
-	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/model"
-	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // benchOptions are the flags of bench.
@@ -29,7 +26,6 @@ type benchOptions struct {
 	seqLen, windows, offspring int
 	seconds                    float64
 	threads                    int
-	cache                      resolve.CacheMemory
 }
 
 // time returns the minimum duration of a measurement.
@@ -78,7 +74,7 @@ file for run --device.`,
 	f.IntVar(&o.windows, "windows", 4, "windows to score a candidate on")
 	f.IntVar(&o.offspring, "offspring", 16, "candidates to score together")
 	f.Float64Var(&o.seconds, "seconds", 1, "minimum duration of each measurement")
-	memoryFlags(f, &o.cache)
+	memoryFlags(f, &s.resolver.Cache)
 	s.llamaFlag(f)
 	cmd.AddCommand(s.benchSearchCommand())
 	return cmd
@@ -117,21 +113,18 @@ type benchNumerics struct {
 }
 
 func (s *session) bench(ctx context.Context, o benchOptions) error {
-	for _, n := range []struct {
-		flag       string
-		value, min int
-	}{{"--seq-len", o.seqLen, 2}, {"--windows", o.windows, 1}, {"--offspring", o.offspring, 1}} {
-		if n.value < n.min {
-			return fault.Usage("%s: %d, want at least %d", n.flag, n.value, n.min)
-		}
-	}
-	if !(o.seconds > 0 && o.seconds <= 3600) {
+	switch {
+	case o.seqLen < 2:
+		return fault.BadSetting("seq-len", "%d, want at least 2", o.seqLen)
+	case o.windows < 1:
+		return fault.BadSetting("windows", "%d, want at least 1", o.windows)
+	case o.offspring < 1:
+		return fault.BadSetting("offspring", "%d, want at least 1", o.offspring)
+	case !(o.seconds > 0 && o.seconds <= 3600):
 		return fault.BadSetting("seconds", "%v, want more than 0 and at most 3600", o.seconds)
 	}
-	if o.text != "" {
-		if _, err := os.Stat(o.text); err != nil {
-			return fault.BadSetting("text", "%w", err)
-		}
+	if _, err := os.Stat(o.text); o.text != "" && err != nil {
+		return fault.BadSetting("text", "%w", err)
 	}
 	name, path, err := s.resolver.FetchModel(ctx, o.model)
 	if err != nil {
@@ -173,8 +166,7 @@ func (s *session) bench(ctx context.Context, o benchOptions) error {
 // benchEngine measures the engine and its kernels.
 func (s *session) benchEngine(ctx context.Context, config model.Config, path string, o benchOptions, p *ui.Progress, r *benchReport) error {
 	in := speed.BenchInput{Model: path, Text: o.text, SeqLen: o.seqLen, Windows: o.windows, Offspring: o.offspring, Time: o.time(), Resident: residentMemory}
-	speeds, err := speed.Bench(ctx, in, evaluator.Options{Threads: o.threads, Cache: o.cache.Size()},
-		func(now payload.Progress) { p.Report("evaluation", now.Unit, now.Done, now.Total, now.Note) })
+	speeds, err := speed.Bench(ctx, in, evaluator.Options{Threads: o.threads, Cache: s.resolver.Cache.Size()}, p.Reporter("evaluation"))
 	if err != nil {
 		return err
 	}
@@ -197,60 +189,42 @@ func (s *session) benchEngine(ctx context.Context, config model.Config, path str
 // printBench prints the report as tables.
 func (s *session) printBench(r benchReport) {
 	s.Printf("%s, %s kernels, threads: %d\n\n", r.CPU, r.Kernel, r.Threads)
-	all := r.Threads > 1
 	heads := []string{"GFLOP/S", "MODULES", "M,N,K", ">1 THREAD", ">OF PEAK"}
-	if all {
+	if r.Threads > 1 {
 		heads = append(heads, fmt.Sprintf(">%d THREADS", r.Threads), ">OF PEAK")
 	}
 	var rows [][]string
 	for _, n := range r.Numerics {
-		row := []string{n.Numerics, "peak", "registers", fmt.Sprintf("%.1f", n.PeakOne), ""}
-		if all {
-			row = append(row, fmt.Sprintf("%.1f", n.PeakAll), "")
-		}
-		rows = append(rows, row)
+		peak := []string{n.Numerics, "peak", "registers", fmt.Sprintf("%.1f", n.PeakOne), "", fmt.Sprintf("%.1f", n.PeakAll), ""}
+		rows = append(rows, peak[:len(heads)])
 		for _, p := range n.Products {
-			row := []string{n.Numerics, strings.Join(p.Modules, ","), fmt.Sprintf("%d,%d,%d", p.M, p.N, p.K), fmt.Sprintf("%.1f", p.One.GFLOPS), percent(p.One.Share)}
-			if all {
-				row = append(row, fmt.Sprintf("%.1f", p.All.GFLOPS), percent(p.All.Share))
-			}
-			rows = append(rows, row)
+			row := []string{n.Numerics, strings.Join(p.Modules, ","), fmt.Sprintf("%d,%d,%d", p.M, p.N, p.K),
+				fmt.Sprintf("%.1f", p.One.GFLOPS), percent(p.One.Share), fmt.Sprintf("%.1f", p.All.GFLOPS), percent(p.All.Share)}
+			rows = append(rows, row[:len(heads)])
 		}
 	}
 	ui.Table(s.Stdout, heads, rows)
 	s.Printf("\n%s, candidates scored on %d tokens in windows of %d\n\n", r.Model, r.Windows*r.SeqLen, r.SeqLen)
-	resident := func(n benchNumerics) string {
-		if n.Resident == 0 {
-			return ""
-		}
-		return ui.Megabytes(n.Resident)
-	}
 	heads, rows = []string{"TOKENS/S"}, nil
 	for _, n := range r.Numerics {
 		heads = append(heads, ">"+strings.ToUpper(n.Numerics))
 	}
-	for _, line := range []struct {
-		name string
-		cell func(benchNumerics) string
-	}{
-		{"dense model, NLL", func(n benchNumerics) string { return fmt.Sprintf("%.0f", n.NLL) }},
-		{"one candidate, NLL and KL", func(n benchNumerics) string { return fmt.Sprintf("%.0f", n.KL) }},
-		{"candidates one by one, no cache", func(n benchNumerics) string { return fmt.Sprintf("%.0f", n.Alone) }},
-		{fmt.Sprintf("%d offspring together", r.Offspring), func(n benchNumerics) string { return fmt.Sprintf("%.0f", n.Shared) }},
-		{"resident memory then", resident},
-		{fmt.Sprintf("decoding %s of a %s", r.Numerics[0].Level, role(r.Numerics[0].Unit)), func(n benchNumerics) string { return fmt.Sprintf("%.2f ms", 1e3*n.Decode) }},
-	} {
-		row := []string{line.name}
+	add := func(name string, cell func(benchNumerics) string) {
+		row := []string{name}
 		for _, n := range r.Numerics {
-			if cell := line.cell(n); cell != "" {
-				row = append(row, cell)
-			}
-		}
-		if len(row) == 1 {
-			continue // not measured on this system
+			row = append(row, cell(n))
 		}
 		rows = append(rows, row)
 	}
+	first := r.Numerics[0]
+	add("dense model, NLL", func(n benchNumerics) string { return fmt.Sprintf("%.0f", n.NLL) })
+	add("one candidate, NLL and KL", func(n benchNumerics) string { return fmt.Sprintf("%.0f", n.KL) })
+	add("candidates one by one, no cache", func(n benchNumerics) string { return fmt.Sprintf("%.0f", n.Alone) })
+	add(fmt.Sprintf("%d offspring together", r.Offspring), func(n benchNumerics) string { return fmt.Sprintf("%.0f", n.Shared) })
+	if first.Resident > 0 { // not every system says it
+		add("resident memory then", func(n benchNumerics) string { return ui.Megabytes(n.Resident) })
+	}
+	add(fmt.Sprintf("decoding %s of a %s", first.Level, role(first.Unit)), func(n benchNumerics) string { return fmt.Sprintf("%.2f ms", 1e3*n.Decode) })
 	ui.Table(s.Stdout, heads, rows)
 	s.Printf("peak memory of all this: %s\n", ui.Megabytes(r.PeakRSS))
 }
@@ -258,15 +232,9 @@ func (s *session) printBench(r benchReport) {
 // residentMemory returns the resident memory of this process in bytes, or 0 if the system does not
 // report it.
 func residentMemory() int64 {
-	data, err := os.ReadFile("/proc/self/statm") // in pages: size, resident, …
-	fields := strings.Fields(string(data))
-	if err != nil || len(fields) < 2 {
-		return 0
-	}
-	pages, err := strconv.ParseInt(fields[1], 10, 64)
-	if err != nil {
-		return 0
-	}
+	var size, pages int64
+	data, _ := os.ReadFile("/proc/self/statm") // in pages: size, resident, …
+	_, _ = fmt.Sscan(string(data), &size, &pages)
 	return pages * int64(os.Getpagesize())
 }
 

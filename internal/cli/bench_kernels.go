@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -171,34 +172,27 @@ func packRandom(rng *rand.Rand, p benchProduct, bf16 bool) func(b benchBlock, ro
 // kernels measures the peak and every product in one kind of numerics, on one thread and on all.
 func kernels(ctx context.Context, c model.Config, numerics string, o benchOptions, report func(note string)) (benchNumerics, error) {
 	n := benchNumerics{Numerics: numerics, Products: productsOf(c, o.seqLen)}
-	measure := func(threads int, peak *float64, rate func(*benchProduct) *benchRate) error {
+	for _, threads := range slices.Compact([]int{1, o.threads}) {
 		pool := workpool.NewPool(threads)
-		defer pool.Close()
 		k := kernelBench{ctx, pool, numerics == jobs.NumericsFast, o.time()}
-		for i := range n.Products {
-			p := &n.Products[i]
+		peak, rates := 0.0, make([]float64, len(n.Products))
+		for i, p := range n.Products {
 			report(fmt.Sprintf("%s: %s, threads: %d", numerics, strings.Join(p.Modules, ","), threads))
 			// Measure the peak again with each product, so that a processor that slows down for a
 			// while does not make it too low.
-			*peak = max(*peak, k.peak())
-			rate(p).GFLOPS = k.product(*p)
+			peak, rates[i] = max(peak, k.peak()), k.product(p)
 		}
-		for i := range n.Products {
-			r := rate(&n.Products[i])
-			r.Share = r.GFLOPS / *peak
+		pool.Close()
+		if ctx.Err() != nil {
+			return n, ctx.Err()
 		}
-		return ctx.Err()
-	}
-	if err := measure(1, &n.PeakOne, func(p *benchProduct) *benchRate { return &p.One }); err != nil {
-		return n, err
-	}
-	if o.threads > 1 {
-		err := measure(o.threads, &n.PeakAll, func(p *benchProduct) *benchRate { return &p.All })
-		return n, err
-	}
-	n.PeakAll = n.PeakOne
-	for i := range n.Products {
-		n.Products[i].All = n.Products[i].One
+		// One thread stands for all until more are measured.
+		n.PeakOne, n.PeakAll = cmp.Or(n.PeakOne, peak), peak
+		for i, rate := range rates {
+			p := &n.Products[i]
+			p.All = benchRate{rate, rate / peak}
+			p.One = cmp.Or(p.One, p.All)
+		}
 	}
 	return n, nil
 }

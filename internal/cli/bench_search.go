@@ -20,7 +20,6 @@ import (
 var benchMethods = []string{jobs.MethodGuided, jobs.MethodEvoPress, jobs.MethodRandom}
 
 func (s *session) benchSearchCommand() *cobra.Command {
-	var job jobs.Run
 	var b evalworker.SearchBench
 	var plot, csv string
 	cmd := &cobra.Command{
@@ -45,7 +44,7 @@ bits per weight.`,
 	f.IntVar(&b.HeldOut, "held-out-windows", 24, "windows to measure the answers on")
 	f.StringVar(&plot, "plot", "", "file for a plot: .svg, .png or .pdf")
 	f.StringVar(&csv, "csv", "", "CSV file to write: the answers of every seed, and the baselines")
-	jobFlags(f, &job)
+	jobFlags(f, &jobs.Run{})
 	memoryFlags(f, &s.resolver.Cache)
 	return cmd
 }

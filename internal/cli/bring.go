@@ -15,6 +15,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
@@ -38,7 +39,7 @@ func (s *session) bringRun(cmd *cobra.Command, args []string) error {
 	if _, folder, err := s.catalog.Complete(args[0]); err == nil {
 		return s.launcher.CatchUp(ctx, folder)
 	}
-	if _, err := os.Stat(args[0]); err == nil || args[0] == jobs.Builtin || hub.IsRef(hub.Find(args[0])) {
+	if catalog.Exists(args[0]) || args[0] == jobs.Builtin || hub.IsRef(hub.Find(args[0])) {
 		return nil
 	}
 	journal, err := s.launcher.FindJournal(ctx, args[0])
@@ -59,8 +60,8 @@ func (s *session) bringRun(cmd *cobra.Command, args []string) error {
 	args[0] = folder
 	if file, ok := s.writtenFile(cmd, args); ok {
 		_, err = s.launcher.Bring(ctx, journal, false, func(name string) bool { return slices.Contains(file.Names(), name) })
-		if _, missing := os.Stat(filepath.Join(folder, file.Path)); err != nil || missing == nil {
-			s.launcher.Brought.File = filepath.Join(folder, file.Path)
+		if path := filepath.Join(folder, file.Path); err != nil || catalog.Exists(path) {
+			s.launcher.Brought.File = path
 			return err
 		}
 	}

@@ -31,12 +31,7 @@ chance explains.`,
 		Example: `  paretopress check my-run
   paretopress check model-Q4_K_M.gguf --teacher hf:owner/name --task builtin
   paretopress check a.gguf b.gguf --teacher model.gguf --prompts mine.txt --verbose`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return fault.Usage("%s takes a run, or files with --teacher; see %s --help", cmd.CommandPath(), cmd.CommandPath())
-			}
-			return nil
-		},
+		Args: someArgs("a run, or files with --teacher"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("max-tokens") && cf.MaxTokens < 1 {
 				return fault.BadSetting("max-tokens", "%d, want at least 1 token", cf.MaxTokens)

@@ -108,7 +108,7 @@ the original. Long searches survive Ctrl-C, crashes and power cuts.`,
 			if s.launcher.Address == launch.NoServer {
 				s.launcher.Address, s.launcher.Here = "", true
 			}
-			if err := limitMemory(cmd.Flags(), s.Getenv); err != nil {
+			if err := limitMemory(&s.resolver.Cache, s.Getenv); err != nil {
 				return err
 			}
 			if err := s.catalog.LocateData(); err != nil {
@@ -193,15 +193,24 @@ func unknownCommand(cmd *cobra.Command, word string) error {
 // what is expected.
 func exactArgs(n int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
-		if len(args) != n {
-			if cmd.HasSubCommands() {
-				return unknownCommand(cmd, args[0])
-			}
-			if n == 0 {
-				return fault.Usage("%s takes no arguments, got %q", cmd.CommandPath(), args[0])
-			}
-			return fault.Usage("%s takes %s; see %s --help", cmd.CommandPath(), what, cmd.CommandPath())
+		switch {
+		case len(args) == n:
+			return nil
+		case cmd.HasSubCommands():
+			return unknownCommand(cmd, args[0])
+		case n == 0:
+			return fault.Usage("%s takes no arguments, got %q", cmd.CommandPath(), args[0])
 		}
-		return nil
+		return fault.Usage("%s takes %s; see %[1]s --help", cmd.CommandPath(), what)
+	}
+}
+
+// someArgs is like [exactArgs] for one argument or more.
+func someArgs(what string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return nil
+		}
+		return exactArgs(1, what)(cmd, args)
 	}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"regexp"
 	"slices"
@@ -57,13 +58,8 @@ func unknownFlag(cmd *cobra.Command, name string) error {
 
 // flagError returns the error of a command line that cannot be parsed.
 func flagError(cmd *cobra.Command, err error) error {
-	var missing *pflag.NotExistError
-	if errors.As(err, &missing) {
-		name := missing.GetSpecifiedName()
-		if shorthands := missing.GetSpecifiedShortnames(); shorthands != "" {
-			name = shorthands
-		}
-		return unknownFlag(cmd, name)
+	if missing, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		return unknownFlag(cmd, cmp.Or(missing.GetSpecifiedShortnames(), missing.GetSpecifiedName()))
 	}
 	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
 	if !ok {

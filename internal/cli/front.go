@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -42,7 +41,7 @@ func (s *session) frontCommand() *cobra.Command {
 				result.Ended = quick.Ended
 			}
 			if result.Partial { // some files may not be there yet
-				result.Files = slices.DeleteFunc(result.Files, func(f front.File) bool { _, err := os.Stat(f.Path); return err != nil })
+				result.Files = slices.DeleteFunc(result.Files, func(f front.File) bool { return !catalog.Exists(f.Path) })
 			}
 			s.PrintFront(result)
 			if catalog.Interrupted(folder) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strconv"
 
@@ -111,13 +110,12 @@ func (s *session) withJob(ctx context.Context, run string, f func(context.Contex
 		return err
 	}
 	b, err := s.launcher.Connect(ctx)
-	if errors.Is(err, launch.ErrNoServer) {
-		if unknown != nil {
-			return unknown
-		}
+	switch {
+	case errors.Is(err, launch.ErrNoServer) && unknown != nil:
+		return unknown
+	case errors.Is(err, launch.ErrNoServer):
 		return s.idle(id, folder)
-	}
-	if err != nil {
+	case err != nil:
 		return err
 	}
 	defer b.Close()
@@ -154,16 +152,15 @@ func (s *session) jobResume(ctx context.Context, run string) error {
 				return err
 			}
 		}
-		if _, running, err := b.Running(ctx, id); err != nil || running || folder == "" {
-			if err != nil {
-				return err
-			}
+		if _, running, err := b.Running(ctx, id); err != nil {
+			return err
+		} else if running || folder == "" {
 			st, err := workflows.GetStatus(ctx, b.Client, id)
 			if err != nil || st.Paused {
 				control, err := workflows.Update(ctx, b.Client, id, workflows.UpdateResume)
 				return s.PrintUpdate(id, "resumed", control, err)
 			}
-			if _, err := os.Stat(filepath.Join(folder, jobdir.Store)); folder == "" || err != nil || payload.Hosted(st.Folder) {
+			if folder == "" || !catalog.Exists(filepath.Join(folder, jobdir.Store)) || payload.Hosted(st.Folder) {
 				return s.PrintUpdate(id, "is at work", payload.Control{Budget: st.Budget}, nil)
 			} // otherwise it may wait for this machine, which has its folder
 		}

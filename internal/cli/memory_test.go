@@ -109,7 +109,7 @@ func TestMaxMemory(t *testing.T) {
 		var m resolve.CacheMemory
 		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 		memoryFlags(flags, &m)
-		if err := errors.Join(flags.Parse(c.args), limitMemory(flags, c.getenv)); err != nil {
+		if err := errors.Join(flags.Parse(c.args), limitMemory(&m, c.getenv)); err != nil {
 			t.Fatal(err)
 		}
 		if got := debug.SetMemoryLimit(-1); got != c.limit || m.Size() != c.cache {

@@ -12,7 +12,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/workflows/payload"
+	"github.com/paretopress/paretopress/internal/ui"
 )
 
 func (s *session) modelCommand() *cobra.Command {
@@ -37,13 +37,12 @@ sorted by how much they contribute on a text. Narrower ones (levels such as widt
 the first, which is far better than to choose by weights alone.`,
 		Args: exactArgs(1, "a model"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if in.Text == "" && args[0] != jobs.Builtin {
+			switch {
+			case in.Text == "" && args[0] != jobs.Builtin:
 				return fault.BadSetting("text", "no text given")
-			}
-			if in.Out == "" {
+			case in.Out == "":
 				return fault.BadSetting("out", "no folder given")
-			}
-			if in.SeqLen < 2 {
+			case in.SeqLen < 2:
 				return fault.BadSetting("seq-len", "%d, want at least 2 tokens", in.SeqLen)
 			}
 			in.Model = args[0]
@@ -67,7 +66,7 @@ func (s *session) sort(ctx context.Context, in evalworker.SortInput) (err error)
 	defer w.Close()
 	p := s.NewProgress()
 	defer p.Close()
-	_, err = w.Sort(ctx, in, func(now payload.Progress) { p.Report("sort", now.Unit, now.Done, now.Total, now.Note) })
+	_, err = w.Sort(ctx, in, p.Reporter("sort"))
 	if err == nil {
 		p.Finish("sort", in.Out)
 	}
@@ -87,7 +86,7 @@ func (s *session) modelTokens(ctx context.Context, ref, text string) error {
 		return err
 	}
 	if err := inputs.CheckConversations(ck, text); err != nil {
-		s.resolver.SayRefused(err)
+		s.Say("warning %s", ui.OneLine(err))
 	}
 	if s.JSON {
 		return s.PrintJSON(struct {

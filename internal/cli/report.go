@@ -75,12 +75,7 @@ the first run measures its own, and drawn with their names.`,
   paretopress report my-run theirs-Q4_K_M.gguf hf:owner/name-GGUF/name-IQ4_XS.gguf
   paretopress report run-a run-b --out compared.html
   paretopress report my-run --plot front.pdf --map layers.pdf --csv evaluations.csv`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return fault.Usage("%s takes the ids or the folders of runs; see %s --help", cmd.CommandPath(), cmd.CommandPath())
-			}
-			return nil
-		},
+		Args: someArgs("the ids or the folders of runs"),
 		RunE: func(cmd *cobra.Command, args []string) error { return s.report(cmd.Context(), args, to, point, quick) },
 	}
 	f := cmd.Flags()

@@ -16,7 +16,6 @@ import (
 
 func (s *session) runCommand() *cobra.Command {
 	var (
-		job           jobs.Run
 		sf            startFlags
 		r             resolve.RunRequest
 		quick, detach bool
@@ -64,7 +63,7 @@ the command starts its own.`,
 	f.SortFlags = false
 	f.StringVar(&r.Size, "size", "", "write a GGUF file of at most this size, such as 4.5GB, or that of a preset, Q4_K_M (4bit: a folder for MLX); or several: 4.5GB,6GB")
 	f.Float64Var(&r.BPW, "bpw", 0, "the same by bits per weight, such as 4.25")
-	jobFlags(f, &job)
+	jobFlags(f, &jobs.Run{})
 	f.StringVarP(&sf.file, "file", "f", "", "YAML file with the flags of the job")
 	f.StringVar(&sf.Out, "out", "", "folder of the run (default: runs/ID in the data folder), or a name that ends in .gguf for its file")
 	f.BoolVar(&sf.Resume, "resume", false, "continue the run in --out, or the same job as before")

@@ -39,22 +39,21 @@ func (s *session) teamFlags(f *pflag.FlagSet) {
 
 // memoryFlags adds --cache-memory and --max-memory to a command's flags.
 func memoryFlags(f *pflag.FlagSet, c *resolve.CacheMemory) {
-	f.Var(c, "cache-memory", "memory for decoded weights and shared hidden states, such as 0, 800MB or 4GiB (default: a quarter of --max-memory; does not affect results)")
-	f.Var(&c.Most, "max-memory", "memory for this process, mapped model files left out, such as 6GB; a soft limit, so leave a container a tenth more (default: three quarters of what is free; does not affect results)")
+	f.Var(quantity[int64]{&c.Bytes, "size", "", resolve.ParseCacheMemory}, "cache-memory", "memory for decoded weights and shared hidden states, such as 0, 800MB or 4GiB (default: a quarter of --max-memory; does not affect results)")
+	f.Var(quantity[resolve.MaxMemory]{&c.Most, "size", "", resolve.ParseMaxMemory}, "max-memory", "memory for this process, mapped model files left out, such as 6GB; a soft limit, so leave a container a tenth more (default: three quarters of what is free; does not affect results)")
 }
 
 // limitMemory keeps the process to the memory that the flags of a command give it, if they do.
-func limitMemory(flags *pflag.FlagSet, getenv func(string) string) error {
-	f := flags.Lookup("max-memory")
-	if f == nil || !f.Changed {
+func limitMemory(cache *resolve.CacheMemory, getenv func(string) string) error {
+	most := int64(cache.Most)
+	if most == 0 {
 		return nil
 	}
-	most, cache := *f.Value.(*resolve.MaxMemory), flags.Lookup("cache-memory").Value.(*resolve.CacheMemory)
-	if cache.Bytes > int64(most) {
-		return fault.BadSetting("cache-memory", "%s are more than the %s of --max-memory", ui.Megabytes(cache.Bytes), ui.Megabytes(int64(most)))
+	if cache.Bytes > most {
+		return fault.BadSetting("cache-memory", "%s are more than the %s of --max-memory", ui.Megabytes(cache.Bytes), ui.Megabytes(most))
 	}
 	if getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(int64(most))
+		debug.SetMemoryLimit(most)
 	}
 	return nil
 }

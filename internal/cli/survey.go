@@ -27,7 +27,6 @@ type surveyFlags struct {
 }
 
 func (s *session) surveyCommand() *cobra.Command {
-	var job jobs.Run
 	var o surveyFlags
 	cmd := &cobra.Command{
 		Use:   "survey",
@@ -47,7 +46,7 @@ larger and costs no more. The levels stay in the bank, where runs of the same mo
 	f.IntVar(&o.blocks, "blocks", 6, "number of blocks to look at, spread over the model")
 	f.StringVar(&o.plot, "plot", "", "file for a plot: .svg, .png or .pdf")
 	all := pflag.NewFlagSet("job", pflag.ContinueOnError)
-	jobFlags(all, &job)
+	jobFlags(all, &jobs.Run{})
 	for _, name := range []string{"model", "text", "quant-method", "bits", "group", "seq-len", "max-windows", "calibration-tokens", "numerics", "bank"} {
 		f.AddFlag(all.Lookup(name))
 	}
@@ -77,7 +76,7 @@ func (s *session) bankSurvey(ctx context.Context, flags *pflag.FlagSet, o survey
 		return err
 	}
 	defer b.close()
-	survey, err := b.bench.Survey(ctx, b.folder, levels, o.blocks, b.reporter)
+	survey, err := b.bench.Survey(ctx, b.folder, levels, o.blocks, b.progress.Reporter)
 	if err != nil {
 		return err
 	}
@@ -133,8 +132,7 @@ func (s *session) printSurvey(survey *report.Survey) {
 		cells = append(cells, append([]string{r.name, fmt.Sprintf("%.3f", r.bits)}, r.cells...))
 	}
 	ui.Table(s.Stdout, head, cells)
-	s.Printf("estimated KL from the original model, nats per token, if all modules of a kind have the level; * pays for some size, () another level is no larger and better\n")
-	s.Printf("\n")
+	s.Printf("estimated KL from the original model, nats per token, if all modules of a kind have the level; * pays for some size, () another level is no larger and better\n\n")
 	var menus [][]string
 	for _, kind := range survey.Kinds {
 		var names []string

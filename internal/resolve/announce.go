@@ -34,19 +34,14 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	for _, remark := range on.Remarks {
 		rs.Say("%s", remark)
 	}
-	if !p.Force {
-		err = on.Pointless
+	if on.Pointless != nil && !p.Force {
+		return on.Pointless
 	}
-	if err == nil {
-		err = checkDisk(p.Folder, on.Files)
-	}
-	if err == nil {
-		rs.SayTemplate(p.Job, ck)
-		rs.SayImportance(p.Job, ck)
-	}
-	if err != nil {
+	if err := checkDisk(p.Folder, on.Files); err != nil {
 		return err
 	}
+	rs.SayTemplate(p.Job, ck)
+	rs.SayImportance(p.Job, ck)
 	if p.Job.Model == jobs.Builtin { // a run of which takes a minute or two
 		return nil
 	}
@@ -100,13 +95,10 @@ func (rs *Resolver) SayTemplate(job jobs.Run, ck *model.Checkpoint) {
 	case err == nil:
 	case job.WritesText():
 		rs.Say("warning %s, so the model will write a text without conversations; give one with --text", ui.OneLine(err))
-	default:
-		rs.SayRefused(err)
+	default: // the conversations are joined without it
+		rs.Say("warning %s", ui.OneLine(err))
 	}
 }
-
-// SayRefused warns of conversations that are joined without a chat template.
-func (rs *Resolver) SayRefused(err error) { rs.Say("warning %s", ui.OneLine(err)) }
 
 // SayImportance says which matrices of a model the importance file of a job does not know.
 func (rs *Resolver) SayImportance(job jobs.Run, ck *model.Checkpoint) {

@@ -7,8 +7,6 @@ import (
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/internal/catalog"
-	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/jobs"
 )
 
 // FindBank returns the folder of the bank that a user names: by that folder, by a name that bank ls
@@ -33,13 +31,4 @@ func (rs *Resolver) FindBank(name string) string {
 		return name
 	}
 	return found[0]
-}
-
-// pinImports pins the imports of a job to their present levels, so that other levels under the same
-// names make another job.
-func pinImports(job *jobs.Run) (err error) {
-	if job.Imports, err = bank.PinImports(job.Bank, job.Imports); err != nil {
-		return fault.BadSetting("import", "%w", err)
-	}
-	return nil
 }

@@ -22,7 +22,6 @@ import (
 	library "github.com/paretopress/paretopress/internal/llama"
 	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/model"
-	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // CheckOptions are the flags of check.
@@ -134,10 +133,7 @@ func (rs *Resolver) CheckFiles(ctx context.Context, paths []string, cf CheckOpti
 	}
 	p := rs.NewProgress()
 	defer p.Close()
-	show := func(label string) payload.Reporter {
-		return func(now payload.Progress) { p.Report(label, now.Unit, now.Done, now.Total, now.Note) }
-	}
-	if err := original.Run(ctx, rt, ck, show("original")); err != nil {
+	if err := original.Run(ctx, rt, ck, p.Reporter("original")); err != nil {
 		return r, fmt.Errorf("%s: %w", cf.Teacher, err)
 	}
 	p.Finish("original", "")
@@ -147,7 +143,7 @@ func (rs *Resolver) CheckFiles(ctx context.Context, paths []string, cf CheckOpti
 			label = fmt.Sprint("check ", i+1)
 		}
 		f := &r.Files[places[i]]
-		if f.Result, err = original.Compare(ctx, file, show(label)); ctx.Err() != nil {
+		if f.Result, err = original.Compare(ctx, file, p.Reporter(label)); ctx.Err() != nil {
 			return r, ctx.Err()
 		} else if err != nil {
 			f.Result = check.Broken(ui.OneLine(err))

@@ -23,7 +23,7 @@ func fieldOf(job any, key string) (field reflect.Value, ok bool) {
 	return v.FieldByIndex(index), true
 }
 
-// indexes holds the results of indexesOf.
+// indexes holds the results of indexesOf: a wrong file may have many thousands of keys.
 var indexes sync.Map
 
 // indexesOf returns the indexes of a struct's fields by their keys.

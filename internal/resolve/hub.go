@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,8 +41,7 @@ func (rs *Resolver) FetchModel(ctx context.Context, ref string) (pinned, path st
 		return "", "", fault.AsUsage(err)
 	}
 	m, err := rs.Download(ctx, r, rs.before != nil)
-	var l *hub.Lacking
-	if errors.As(err, &l) {
+	if l, ok := errors.AsType[*hub.Lacking](err); ok {
 		if err := rs.before(l); err != nil {
 			return "", "", err
 		}
@@ -71,11 +71,7 @@ func (rs *Resolver) Download(ctx context.Context, r hub.Ref, hold bool) (hub.Mod
 		if hold && r.File == "" && now.Note == "" { // a few small files
 			return
 		}
-		note := now.File
-		if now.Note != "" {
-			note = now.Note
-		}
-		p.Report(label, "bytes", now.Done, now.Total, note)
+		p.Report(label, "bytes", now.Done, now.Total, cmp.Or(now.Note, now.File))
 	})
 	if err == nil {
 		p.Finish(label, m.Ref.String())
@@ -126,9 +122,6 @@ func (rs *Resolver) OpenAny(ctx context.Context, ref string) (*model.Checkpoint,
 	if err != nil {
 		return nil, err
 	}
-	if rs.models == nil {
-		rs.models = map[string]*model.Checkpoint{}
-	}
 	rs.models[path] = ck
 	return ck, nil
 }
@@ -138,7 +131,7 @@ func (rs *Resolver) CloseModels() {
 	for _, ck := range rs.models {
 		_ = ck.Close() // opened for reading only
 	}
-	rs.models = nil
+	clear(rs.models)
 }
 
 // warnOfModel prints, once in a command, what is left out of the model in a folder. The user knows
@@ -153,9 +146,6 @@ func (rs *Resolver) warnOfModel(name, folder string) {
 		return // the command reports it when it opens the model
 	}
 	defer func() { _ = ck.Close() }() // opened for reading only
-	if rs.warned == nil {
-		rs.warned = map[string]bool{}
-	}
 	rs.warned[path] = true
 	for _, line := range ck.Warnings() {
 		rs.Say("warning %s: %s", name, line)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/kernel"
@@ -31,8 +32,9 @@ func (rs *Resolver) BuildJob(ctx context.Context, r RunRequest) (jobs.Run, error
 	if err = AbsoluteJob(&job, !r.Resume); err != nil {
 		return job, err
 	}
-	if err := pinImports(&job); err != nil {
-		return job, err
+	// Other levels under the same names make another job.
+	if job.Imports, err = bank.PinImports(job.Bank, job.Imports); err != nil {
+		return job, fault.BadSetting("import", "%w", err)
 	}
 	if err = rs.fetchModels(ctx, &job.Model, &job.Teacher); err != nil { // late: it may take long
 		return job, err
@@ -84,8 +86,7 @@ func (rs *Resolver) Within(ctx context.Context, ref string, seqLen int) (int, er
 		return seqLen, nil
 	}
 	ck, err := rs.OpenAny(ctx, ref)
-	var u *Undownloaded
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*Undownloaded](err); ok {
 		return u.Config.Within(seqLen), nil
 	}
 	if err != nil {
@@ -107,8 +108,7 @@ func (rs *Resolver) BankFolder(named string) (string, error) {
 func (rs *Resolver) fetchModels(ctx context.Context, refs ...*string) error {
 	for _, ref := range refs {
 		pinned, _, err := rs.FetchModel(ctx, *ref)
-		var u *Undownloaded
-		if errors.As(err, &u) {
+		if u, ok := errors.AsType[*Undownloaded](err); ok {
 			pinned, err = u.Ref.String(), nil
 		}
 		if err != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
@@ -20,12 +19,9 @@ import (
 
 // Options returns the options of a workbench.
 func (rs *Resolver) Options() evalworker.Options {
-	return evalworker.Options{Cache: rs.Cache.Size(), Hub: rs.Hub(), Evaluators: rs.evaluators(), Commands: rs.Commands, Try: llama.Trier(rs.LlamaOptions()), Check: rs.Quiet().checkRun}
-}
-
-// evaluators lists what can score models beside the engine.
-func (rs *Resolver) evaluators() map[string]evaluator.Loader {
-	return map[string]evaluator.Loader{llama.Name: llama.Loader(rs.LlamaOptions())}
+	at := rs.LlamaOptions()
+	evaluators := map[string]evaluator.Loader{llama.Name: llama.Loader(at)} // beside the engine
+	return evalworker.Options{Cache: rs.Cache.Size(), Hub: rs.Hub(), Evaluators: evaluators, Commands: rs.Commands, Try: llama.Trier(at), Check: rs.Quiet().checkRun}
 }
 
 // LlamaOptions returns where llama.cpp is to be found.
@@ -116,8 +112,8 @@ func (rs *Resolver) CheckLlama(ck *model.Checkpoint) error {
 
 // CheckEvaluator returns an error for an evaluator that there is not; empty is the one that fits.
 func CheckEvaluator(name string) error {
-	if names := []string{evaluator.Engine, llama.Name}; name != "" && name != names[0] && name != names[1] {
-		return fault.BadSetting("evaluator", "%q is neither %s", name, strings.Join(names, " nor "))
+	if name != "" && name != evaluator.Engine && name != llama.Name {
+		return fault.BadSetting("evaluator", "%q is neither %s nor %s", name, evaluator.Engine, llama.Name)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
@@ -34,30 +35,10 @@ func (c *CacheMemory) Size() int64 {
 	return size
 }
 
-// String implements pflag.Value.
-func (c *CacheMemory) String() string {
-	switch {
-	case c.Bytes == 0:
-		return ""
-	case c.Bytes < 0:
-		return "0"
-	}
-	return fmt.Sprint(c.Bytes)
-}
-
-// Type implements pflag.Value.
-func (c *CacheMemory) Type() string { return "size" }
-
-// Set implements pflag.Value.
-func (c *CacheMemory) Set(text string) error {
+// ParseCacheMemory reads --cache-memory as [CacheMemory.Bytes] has it.
+func ParseCacheMemory(text string) (int64, error) {
 	n, err := parseMemory(text)
-	if err != nil {
-		return err
-	}
-	if c.Bytes = n; n == 0 {
-		c.Bytes = -1
-	}
-	return nil
+	return cmp.Or(n, -1), err
 }
 
 // parseMemory reads a size of memory, which this machine must have.
@@ -83,26 +64,11 @@ func (m MaxMemory) bytes() int64 {
 	return evaluator.Allowance()
 }
 
-// String implements pflag.Value.
-func (m *MaxMemory) String() string {
-	if *m == 0 {
-		return ""
-	}
-	return fmt.Sprint(int64(*m))
-}
-
-// Type implements pflag.Value.
-func (m *MaxMemory) Type() string { return "size" }
-
-// Set implements pflag.Value.
-func (m *MaxMemory) Set(text string) error {
+// ParseMaxMemory reads --max-memory.
+func ParseMaxMemory(text string) (MaxMemory, error) {
 	n, err := parseMemory(text)
-	if err != nil {
-		return err
+	if err == nil && n < leastMemory {
+		err = fmt.Errorf("the least that this program works with is %s", ui.Megabytes(leastMemory))
 	}
-	if n < leastMemory {
-		return fmt.Errorf("the least that this program works with is %s", ui.Megabytes(leastMemory))
-	}
-	*m = MaxMemory(n)
-	return nil
+	return MaxMemory(n), err
 }

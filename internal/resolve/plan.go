@@ -173,7 +173,7 @@ func RunName(job jobs.Run) string {
 	return job.Name
 }
 
-// CheckFiles returns an error if a file that a new run will write is in its folder already, unless
+// checkFiles returns an error if a file that a new run will write is in its folder already, unless
 // the same job wrote it before it was removed.
 func checkFiles(folder string, job jobs.Run) error {
 	for _, f := range job.Files() {

@@ -36,7 +36,7 @@ type Resolver struct {
 
 // New returns a resolver for jobs whose workers are on this machine.
 func New(c *catalog.Catalog) *Resolver {
-	rs := &Resolver{Console: c.Console, Catalog: c, Site: here{}}
+	rs := &Resolver{Console: c.Console, Catalog: c, Site: here{}, models: map[string]*model.Checkpoint{}, warned: map[string]bool{}}
 	rs.Card = func(ctx context.Context) (library.Device, bool) { return llama.Card(ctx, rs.LlamaOptions()) }
 	return rs
 }

@@ -63,10 +63,9 @@ func (rs *Resolver) findAlike(ctx context.Context, job jobs.Run) (string, error)
 		if key, err := like.Key(); err != nil || !slices.Contains(want, string(key)) {
 			continue
 		}
-		if same, err := rs.sameModels(ctx, folder, old, job); err != nil || !same {
-			if err != nil {
-				return "", err
-			}
+		if same, err := rs.sameModels(ctx, folder, old, job); err != nil {
+			return "", err
+		} else if !same {
 			continue
 		}
 		now, changed, err := inputs.Renewed(folder, job)
@@ -86,7 +85,6 @@ func (rs *Resolver) planResume(ctx context.Context, r Request[jobs.Run]) (p RunP
 	if p.Plan, err = (shape[jobs.Run]{kind: catalog.Run, read: jobs.ReadRun}).find(rs, r.Out); err != nil {
 		return p, err
 	}
-	given, keys := r.Job, r.given
 	if err := rs.sameJob(ctx, &p, r); err != nil {
 		return p, err
 	}
@@ -94,17 +92,12 @@ func (rs *Resolver) planResume(ctx context.Context, r Request[jobs.Run]) (p RunP
 		return p, err
 	}
 	was := p.Job
-	if slices.Contains(keys, "budget") {
-		p.Job.Budget = given.Budget
-	}
-	if slices.Contains(keys, "time") {
-		p.Job.Time = given.Time
-	}
-	if slices.Contains(keys, "workers") {
-		p.Job.Workers = given.Workers
-	}
-	if slices.Contains(keys, "fitness-limit") {
-		p.Job.FitnessLimit = given.FitnessLimit
+	for _, key := range limitKeys {
+		if slices.Contains(r.given, key) {
+			field, _ := fieldOf(&p.Job, key)
+			given, _ := fieldOf(&r.Job, key)
+			field.Set(given)
+		}
 	}
 	p.Relimited = p.Job.Budget != was.Budget || p.Job.Time != was.Time
 	if err := p.Job.Named(p.Folder).Validate(); err != nil {

@@ -44,7 +44,7 @@ func (rs *Resolver) hasContent(ctx context.Context, ref, was, digest string) (pi
 			return ref, false, fault.AsUsage(err)
 		}
 		m, err := rs.Download(ctx, r, true)
-		if l := (*hub.Lacking)(nil); errors.As(err, &l) {
+		if l, ok := errors.AsType[*hub.Lacking](err); ok {
 			return l.Ref.String(), false, nil
 		}
 		if err != nil {

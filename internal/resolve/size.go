@@ -152,8 +152,7 @@ func (rs *Resolver) presetBytes(ctx context.Context, r RunRequest, name string) 
 	}
 	job.SetDefaults()
 	ck, err := rs.OpenAny(ctx, job.Model)
-	var u *Undownloaded
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*Undownloaded](err); ok {
 		return forecast.PresetAhead(u.Config, name), nil
 	}
 	if err != nil {

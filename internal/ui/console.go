@@ -34,8 +34,7 @@ var ErrInterrupted = errors.New("interrupted")
 // IsCanceled reports whether err is the end of a context, also where a call of the Temporal server
 // reports it: such errors do not wrap [context.Canceled].
 func IsCanceled(err error) bool {
-	var call *serviceerror.Canceled
-	return errors.Is(err, context.Canceled) || errors.As(err, &call)
+	return errors.Is(err, context.Canceled) || errors.As(err, new(*serviceerror.Canceled))
 }
 
 // Say prints a message on standard error.
@@ -88,7 +87,7 @@ func (con *Console) PrintUpdate(id, what string, control payload.Control, err er
 func (con *Console) Step(label string, do func(report payload.Reporter) error) error {
 	bar := con.NewProgress()
 	defer bar.Close()
-	err := do(func(now payload.Progress) { bar.Report(label, now.Unit, now.Done, now.Total, now.Note) })
+	err := do(bar.Reporter(label))
 	if err == nil {
 		bar.Finish(label, "")
 	}

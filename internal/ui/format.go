@@ -138,13 +138,12 @@ func Megabytes(n int64) string {
 
 // AtMost returns a size as people write it, rounded down.
 func AtMost(bytes int64) string {
-	if bytes >= 10_000_000_000 {
+	switch {
+	case bytes >= 10_000_000_000:
 		return fmt.Sprintf("%.1fGB", math.Floor(float64(bytes)/1e8)/10)
-	}
-	if bytes >= 1_000_000_000 {
+	case bytes >= 1_000_000_000:
 		return fmt.Sprintf("%.2fGB", math.Floor(float64(bytes)/1e7)/100)
-	}
-	if bytes < 1_000_000 {
+	case bytes < 1_000_000:
 		return fmt.Sprintf("%.1fkB", math.Floor(float64(bytes)/1e2)/10)
 	}
 	return fmt.Sprintf("%.2fMB", math.Floor(float64(bytes)/1e4)/100)

@@ -142,6 +142,11 @@ func (p *Progress) Report(label, unit string, done, total int64, note string) {
 	}
 }
 
+// Reporter returns a function that reports the progress of the task with the given label.
+func (p *Progress) Reporter(label string) payload.Reporter {
+	return func(now payload.Progress) { p.Report(label, now.Unit, now.Done, now.Total, now.Note) }
+}
+
 // Finish ends the task with the given label, if there is one.
 func (p *Progress) Finish(label, note string) {
 	p.mu.Lock()
@@ -163,15 +168,11 @@ func (p *Progress) Finish(label, note string) {
 // section ends all tasks and prints a heading for those that follow.
 func (p *Progress) section(heading string) {
 	p.FinishAll()
+	p.Say("%s", heading)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.tasks = map[string]*task{}
 	p.courses, p.model, p.ended, p.worth = nil, false, false, false
-	if p.bars != nil {
-		_, _ = fmt.Fprintln(p.bars, heading) // above the bars that follow
-		return
-	}
-	_, _ = fmt.Fprintln(p.out, heading)
 }
 
 // Close ends the display; unfinished bars stay where they are.

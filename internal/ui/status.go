@@ -30,16 +30,14 @@ func (p *Progress) draw(st payload.Status) {
 	case st.Waiting(p.now()):
 		trouble = JoinNotes(cmp.Or(p.Home, WaitingNote+p.Behind), trouble)
 	}
-	note := cmp.Or(trouble, progressNote(st.Pending))
-	if st.Training != nil {
+	switch note := cmp.Or(trouble, progressNote(st.Pending)); {
+	case st.Training != nil:
 		p.showTraining(st, note)
-		return
-	}
-	if st.Subnets != nil {
+	case st.Subnets != nil:
 		p.showSubnets(st, note)
-		return
+	default:
+		p.drawRun(st, trouble)
 	}
-	p.drawRun(st, trouble)
 }
 
 // sayFiles names each file that the run has written, as soon as it is there.
