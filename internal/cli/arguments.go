@@ -46,7 +46,7 @@ func (s *session) completeArgs(root *cobra.Command, args []string) ([]string, er
 	if cmd.Annotations[staysAnnotation] != "" {
 		a.addEnvironment(s.Getenv)
 	}
-	if err := a.addFile(cmd.Name(), s.catalog.Home()); err != nil {
+	if err := a.addFile(s, cmd.Name()); err != nil {
 		return nil, err
 	}
 	if err := a.expandHome(s.catalog.Home()); err != nil {
@@ -84,26 +84,26 @@ func (a *arguments) addEnvironment(getenv func(string) string) {
 
 // addFile adds the keys of a job's file that the job has no field for, such as out, unless they are
 // typed.
-func (a *arguments) addFile(command, home string) error {
+func (a *arguments) addFile(s *session, command string) error {
 	ofJob, ok := map[string]func(string) bool{"run": resolve.HasKey[jobs.Run], "finetune": resolve.HasKey[jobs.Training], "nas": resolve.HasKey[jobs.Subnets]}[command]
 	if !ok {
 		return nil
 	}
-	path, err := resolve.AtHome("file", a.values["file"], home)
+	path, err := resolve.AtHome("file", a.values["file"], s.catalog.Home())
 	if err != nil {
 		return err
 	}
-	file, err := resolve.ReadJobFile(path)
+	file, err := s.jobFile(path)
 	sized := slices.ContainsFunc([]string{"size", "bpw", "target", "write"}, a.has)
-	for _, s := range file.Settings {
-		f, size := a.flags.Lookup(s.Key), s.Key == "size" || s.Key == "bpw" // of run: a target by another name
-		if ofJob(s.Key) || f == nil || a.has(s.Key) || size && sized {
+	for _, set := range file.Settings {
+		f, size := a.flags.Lookup(set.Key), set.Key == "size" || set.Key == "bpw" // of run: a target by another name
+		if ofJob(set.Key) || f == nil || a.has(set.Key) || size && sized {
 			continue
 		}
 		if at := slices.IndexFunc(file.Settings, func(o resolve.Setting) bool { return o.Key == "target" || o.Key == "write" }); size && at >= 0 {
-			return fault.Usage("%s:%d: %s and %s are the same; give one of them", file.Name, s.Line, s.Key, file.Settings[at].Key)
+			return fault.Usage("%s:%d: %s and %s are the same; give one of them", file.Name, set.Line, set.Key, file.Settings[at].Key)
 		}
-		a.add(s.Key, s.Text(f.Value.Type()), func(why error) error { return file.Invalid(s, f.Value.Type(), why) })
+		a.add(set.Key, set.Text(f.Value.Type()), func(why error) error { return file.Invalid(set, f.Value.Type(), why) })
 	}
 	return err
 }

@@ -38,6 +38,7 @@ type session struct {
 
 	Args  []string
 	Stdin io.Reader
+	file  resolve.File // of the job, once it has been read
 }
 
 // ErrTerminated is the cause with which the caller of [Run] cancels its context for SIGTERM.

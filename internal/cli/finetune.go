@@ -36,7 +36,7 @@ Interrupted trainings continue with --resume. Every flag can also be a key of a 
   paretopress finetune --resume --out my-training`,
 		Args: modelArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			r, err := requestOf[jobs.Training](cmd.Flags(), sf)
+			r, err := requestOf[jobs.Training](s, cmd.Flags(), sf)
 			if err != nil {
 				return err
 			}

@@ -62,7 +62,7 @@ func TestPercentages(t *testing.T) {
 	flags := pflag.NewFlagSet("run", pflag.ContinueOnError)
 	jobFlags(flags, &jobs.Run{})
 	require.NoError(t, flags.Parse([]string{"--target", "sparsity=50%", "--heal-density", "2%"}))
-	r, err := requestOf[jobs.Run](flags, startFlags{file: file})
+	r, err := requestOf[jobs.Run](new(session), flags, startFlags{file: file})
 	require.NoError(t, err)
 	job := r.Job
 	job.SetDefaults()

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -23,7 +24,7 @@ func jobOf(t *testing.T, file string, args ...string) (jobs.Run, error) {
 	flags := pflag.NewFlagSet("run", pflag.ContinueOnError)
 	jobFlags(flags, &jobs.Run{})
 	require.NoError(t, flags.Parse(args))
-	r, err := requestOf[jobs.Run](flags, startFlags{file: name})
+	r, err := requestOf[jobs.Run](new(session), flags, startFlags{file: name})
 	if err != nil {
 		return r.Job, err
 	}
@@ -88,4 +89,19 @@ func TestJobFileOfRun(t *testing.T) {
 			Getenv: func(name string) string { return map[string]string{"PARETOPRESS_DATA": dir, "HOME": dir}[name] }})
 		require.Contains(t, stdout.String()+stderr.String(), c.want)
 	}
+}
+
+// A job's file may be a pipe, as in run -f <(…), which can be read only once.
+func TestJobFileFromPipe(t *testing.T) {
+	r, w, err := os.Pipe()
+	require.NoError(t, err)
+	defer func() { _ = r.Close() }()
+	path := fmt.Sprintf("/dev/fd/%d", r.Fd())
+	_, err = w.WriteString("steps: 3\ndry-run: true\n")
+	require.NoError(t, errors.Join(err, w.Close()))
+	if _, err := os.Stat(path); err != nil {
+		t.Skip("pipes have no paths here")
+	}
+	job := object(t, dataEnv(t), "finetune", "-f", path)["job"].(map[string]any)
+	require.EqualValues(t, 3, job["steps"])
 }

@@ -25,9 +25,17 @@ func (sf *startFlags) portFlags(f *pflag.FlagSet) {
 	f.IntVar(&sf.ports.UI, "ui-port", 0, "port of the embedded UI (0: a free one)")
 }
 
+// jobFile returns the file that --file names. It is read only once, since it may be a pipe.
+func (s *session) jobFile(path string) (_ resolve.File, err error) {
+	if s.file.Name == "" {
+		s.file, err = resolve.ReadJobFile(path)
+	}
+	return s.file, err
+}
+
 // requestOf returns the request that the flags of a command, its arguments and its job's file make.
-func requestOf[J resolve.Job](flags *pflag.FlagSet, sf startFlags) (resolve.Request[J], error) {
-	file, err := resolve.ReadJobFile(sf.file)
+func requestOf[J resolve.Job](s *session, flags *pflag.FlagSet, sf startFlags) (resolve.Request[J], error) {
+	file, err := s.jobFile(sf.file)
 	if err != nil {
 		return resolve.Request[J]{}, err
 	}
@@ -59,7 +67,7 @@ func textOf(f *pflag.Flag) string {
 
 // jobOfFlags returns the job of a command that has flags of run, and carries out no run.
 func (s *session) jobOfFlags(ctx context.Context, flags *pflag.FlagSet) (jobs.Run, error) {
-	r, err := requestOf[jobs.Run](flags, startFlags{})
+	r, err := requestOf[jobs.Run](s, flags, startFlags{})
 	if err != nil {
 		return r.Job, err
 	}

@@ -42,7 +42,7 @@ is the current step. Every flag can also be a key of a YAML file given with -f.`
   paretopress export subnets/quantized best --out small.gguf`,
 		Args: modelArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			r, err := requestOf[jobs.Subnets](cmd.Flags(), sf)
+			r, err := requestOf[jobs.Subnets](s, cmd.Flags(), sf)
 			if err != nil {
 				return err
 			}

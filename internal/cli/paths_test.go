@@ -35,7 +35,7 @@ func TestHomeInPaths(t *testing.T) {
 	if err := flags.Parse([]string{"--held-out-text=~/a.txt,~/a.txt"}); err != nil {
 		t.Fatal(err)
 	}
-	r, err := requestOf[jobs.Run](flags, startFlags{file: file})
+	r, err := requestOf[jobs.Run](s, flags, startFlags{file: file})
 	if err != nil {
 		t.Fatal(err)
 	}

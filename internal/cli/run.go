@@ -47,7 +47,7 @@ the command starts its own.`,
 			if flags.Changed("bpw") && !(r.BPW > 0) {
 				return fault.BadSetting("bpw", "%v, want more than 0, such as 4.25", r.BPW)
 			}
-			if r.Request, err = requestOf[jobs.Run](flags, sf); err != nil {
+			if r.Request, err = requestOf[jobs.Run](s, flags, sf); err != nil {
 				return err
 			}
 			if r.Files, r.Away = !r.File, detach && s.launcher.Store != ""; flags.Changed("quick") {
