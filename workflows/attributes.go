@@ -48,8 +48,7 @@ func RegisterAttributes(ctx context.Context, c client.Client, namespace string) 
 		return nil
 	}
 	_, err = op.AddSearchAttributes(ctx, &operatorservice.AddSearchAttributesRequest{Namespace: namespace, SearchAttributes: missing})
-	var exists *serviceerror.AlreadyExists
-	if err == nil || errors.As(err, &exists) {
+	if err == nil || errors.As(err, new(*serviceerror.AlreadyExists)) {
 		err = awaitAttributes(ctx, c, namespace)
 	}
 	if err != nil {

@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -64,22 +65,30 @@ func eachRange(ctx workflow.Context, ranges [][2]int, f func(ctx workflow.Contex
 			left--
 		})
 	}
-	if err := awaitEnd(ctx, func() bool { return left == 0 }); err != nil {
-		return err
+	awaitEnd(ctx, func() bool { return left == 0 })
+	return cmp.Or(ctx.Err(), failed)
+}
+
+// childOptions returns the options of a child workflow that begins in a phase. attributes says
+// whether its job has search attributes.
+func childOptions(id, summary, model, phase string, attributes bool) workflow.ChildWorkflowOptions {
+	o := workflow.ChildWorkflowOptions{
+		WorkflowID:            id,
+		StaticSummary:         summary,
+		WaitForCancellation:   true,
+		ParentClosePolicy:     enumspb.PARENT_CLOSE_POLICY_REQUEST_CANCEL,
+		WorkflowIDReusePolicy: enumspb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE,
 	}
-	if ctx.Err() != nil {
-		return ctx.Err()
+	if attributes {
+		o.TypedSearchAttributes = temporal.NewSearchAttributes(AttributeModel.ValueSet(model), AttributePhase.ValueSet(phase))
 	}
-	return failed
+	return o
 }
 
 // child runs a child workflow to its end. While another workflow of the same id runs (another run
 // builds the same bank, or a cancelled search has not ended yet), it waits for that one to end and
 // then runs its own, which finds most of the work done. started is called once the child runs.
 func child(ctx workflow.Context, o workflow.ChildWorkflowOptions, name string, in, out any, started func(workflow.ChildWorkflowFuture)) error {
-	o.WaitForCancellation = true
-	o.ParentClosePolicy = enumspb.PARENT_CLOSE_POLICY_REQUEST_CANCEL
-	o.WorkflowIDReusePolicy = enumspb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE
 	ctx = workflow.WithChildOptions(ctx, o)
 	for wait := 2 * time.Second; ; wait = min(wait*3/2, time.Minute) {
 		future := workflow.ExecuteChildWorkflow(ctx, name, in)

@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -53,29 +54,18 @@ func (b *batches) build(ctx workflow.Context, ask string, only [2]int, label str
 		if err := b.waitResumed(ctx); err != nil || b.stopped() {
 			return false, err
 		}
-		flight, cancel := workflow.WithCancel(ctx)
-		done := false
-		workflow.Go(flight, func(ctx workflow.Context) {
-			_, err = build(ctx, b.tuning, label+" levels", ranges, payload.BuildLevelsInput{Folder: b.folder, Ask: ask, Candidates: only, Shared: b.shared})
-			done = true
+		interrupted, err := interruptible(ctx, b.interrupted, func(ctx workflow.Context) error {
+			_, err := build(ctx, b.tuning, label+" levels", ranges, payload.BuildLevelsInput{Folder: b.folder, Ask: ask, Candidates: only, Shared: b.shared})
+			return err
 		})
-		// If ctx is cancelled, build returns the error.
-		_ = workflow.Await(ctx, func() bool { return done || b.paused() || b.stopped() })
-		interrupted := !done
-		cancel()
-		e := awaitEnd(ctx, func() bool { return done })
-		switch {
-		case e != nil:
-			return false, e
-		case ctx.Err() != nil:
-			return false, ctx.Err()
-		case err == nil:
-			return true, nil
-		case !interrupted || !temporal.IsCanceledError(err):
-			return false, err
+		if !interrupted || !temporal.IsCanceledError(err) || ctx.Err() != nil {
+			return err == nil, err
 		}
 	}
 }
+
+// interrupted reports whether the user wants the work in flight to end.
+func (b *batches) interrupted() bool { return b.paused() || b.stopped() }
 
 // waitResumed blocks while the run is paused and not stopped.
 func (b *batches) waitResumed(ctx workflow.Context) error {
@@ -106,15 +96,10 @@ func (b *batches) round(ctx workflow.Context, ask, label string, ranges [][2]int
 		})
 	}
 	// The error of a cancelled ctx is handled below, once the batches in flight have ended.
-	_ = workflow.Await(ctx, func() bool { return left == 0 || err != nil || b.paused() || b.stopped() })
+	_ = workflow.Await(ctx, func() bool { return left == 0 || err != nil || b.interrupted() })
 	cancel()
-	if e := awaitEnd(ctx, func() bool { return left == 0 }); e != nil {
-		return nil, e
-	}
-	if ctx.Err() != nil {
-		return nil, ctx.Err()
-	}
-	return again, err
+	awaitEnd(ctx, func() bool { return left == 0 })
+	return again, cmp.Or(ctx.Err(), err)
 }
 
 // evaluate scores the candidates [from,to) of an ask. If their workers keep dying it halves the
@@ -192,11 +177,7 @@ func (b *batches) soonest(ctx workflow.Context, summary string, attempts int, in
 			try(ctx, summary+" (again, its worker is slow)")
 		}
 	})
-	if e := awaitEnd(ctx, func() bool { return running > 0 }); e != nil {
-		return out, e
-	}
-	if e := awaitEnd(ctx, ended); e != nil {
-		return out, e
-	}
+	awaitEnd(ctx, func() bool { return running > 0 })
+	awaitEnd(ctx, ended)
 	return out, err
 }

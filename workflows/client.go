@@ -123,17 +123,15 @@ func begin(ctx context.Context, c client.Client, o client.StartWorkflowOptions, 
 func Await(ctx context.Context, c client.Client, id string) error {
 	for {
 		err := c.GetWorkflow(ctx, id, "").Get(ctx, nil)
-		var ended *temporal.WorkflowExecutionError
-		var terminated *temporal.TerminatedError
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return err
-		case errors.As(err, &terminated): // perhaps by the start of another one that goes on with the job
+		case errors.As(err, new(*temporal.TerminatedError)): // perhaps by the start of another one that goes on with the job
 			d, e := c.DescribeWorkflowExecution(ctx, id, "")
 			if e != nil || d.GetWorkflowExecutionInfo().GetStatus() != enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING {
 				return err
 			}
-		case errors.As(err, &ended) || refused(err):
+		case errors.As(err, new(*temporal.WorkflowExecutionError)) || refused(err):
 			return err
 		}
 		select {
@@ -165,12 +163,11 @@ func Halt(ctx context.Context, c client.Client, id, reason string) error {
 
 // halt is [Halt] for a run of a workflow.
 func halt(ctx context.Context, c client.Client, id, run, reason string) error {
-	var missing *serviceerror.NotFound
 	d, err := c.DescribeWorkflowExecution(ctx, id, run)
 	if err == nil && d.GetWorkflowExecutionInfo().GetStatus() == enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING {
 		err = c.TerminateWorkflow(ctx, id, run, reason) // first, since it would take the end of a child for a failure
 	}
-	if err != nil && !errors.As(err, &missing) {
+	if err != nil && !errors.As(err, new(*serviceerror.NotFound)) {
 		return fmt.Errorf("workflows: halt %s: %w", id, err)
 	}
 	return haltChildren(ctx, c, d.GetPendingChildren(), reason)
@@ -311,8 +308,7 @@ func Update(ctx context.Context, c client.Client, id, update string, args ...any
 		err = h.Get(ctx, &out)
 	}
 	if err != nil {
-		var app *temporal.ApplicationError
-		if errors.As(err, &app) {
+		if app, ok := errors.AsType[*temporal.ApplicationError](err); ok {
 			err = errors.New(app.Message())
 		}
 		return out, fmt.Errorf("workflows: %s run %s: %w", update, id, err)

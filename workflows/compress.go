@@ -101,16 +101,10 @@ func (p *pipeline) run(ctx workflow.Context) (payload.RunResult, error) {
 		return payload.RunResult{}, err
 	}
 	p.status.Prepared = &prepared
-	if len(prepared.Ranges) > 0 {
-		if err := p.holding(ctx, p.bank); err != nil {
+	for _, part := range []func(workflow.Context) error{p.bank, p.costs, p.pick} {
+		if err := p.holding(ctx, part); err != nil {
 			return payload.RunResult{}, err
 		}
-	}
-	if err := p.holding(ctx, p.costs); err != nil {
-		return payload.RunResult{}, err
-	}
-	if err := p.holding(ctx, p.pick); err != nil {
-		return payload.RunResult{}, err
 	}
 	if p.in.Quick && p.status.Pick != nil {
 		return p.first(ctx)
@@ -163,7 +157,7 @@ func (p *pipeline) run(ctx workflow.Context) (payload.RunResult, error) {
 func (p *pipeline) enter(ctx workflow.Context, phase string) error {
 	p.status.Phase = phase
 	p.show(ctx)
-	return upsert(ctx, p.in, phase, p.status.Search)
+	return upsert(ctx, p.in.Attributes, phase, p.status.Search)
 }
 
 // show updates the status and the page in the UI.
@@ -175,18 +169,15 @@ func (p *pipeline) show(ctx workflow.Context) {
 // bank builds the missing levels in a child workflow, which all runs that need this bank share.
 func (p *pipeline) bank(ctx workflow.Context) error {
 	prepared := p.status.Prepared
+	if len(prepared.Ranges) == 0 {
+		return nil
+	}
 	p.status.BankID = BankWorkflowID(prepared.BankID)
 	p.status.BankRanges = len(prepared.Ranges)
 	if err := p.enter(ctx, payload.PhaseBank); err != nil {
 		return err
 	}
-	o := workflow.ChildWorkflowOptions{
-		WorkflowID:    p.status.BankID,
-		StaticSummary: "bank for " + prepared.Model,
-	}
-	if p.in.Attributes {
-		o.TypedSearchAttributes = temporal.NewSearchAttributes(AttributeModel.ValueSet(p.in.Model), AttributePhase.ValueSet(payload.PhaseBank))
-	}
+	o := childOptions(p.status.BankID, "bank for "+prepared.Model, p.in.Model, payload.PhaseBank, p.in.Attributes)
 	in := payload.BankInput{Folder: p.in.Folder, BankID: prepared.BankID, Ranges: prepared.Ranges, Shared: prepared.Shared, Tuning: p.in.Tuning}
 	var res payload.BankResult
 	if err := child(ctx, o, WorkflowBuildBank, in, &res, nil); err != nil {
@@ -210,10 +201,7 @@ func (p *pipeline) searchAll(ctx workflow.Context) (payload.State, error) {
 		if err := p.enter(ctx, payload.PhaseSearch); err != nil {
 			return st, err
 		}
-		o := workflow.ChildWorkflowOptions{WorkflowID: SearchID(p.in.ID)}
-		if p.in.Attributes {
-			o.TypedSearchAttributes = temporal.NewSearchAttributes(AttributeModel.ValueSet(p.in.Model), AttributePhase.ValueSet(payload.PhaseSearch))
-		}
+		o := childOptions(SearchID(p.in.ID), "", p.in.Model, payload.PhaseSearch, p.in.Attributes)
 		p.sent = st.Control.Seq
 		var res payload.SearchResult
 		err := child(ctx, o, WorkflowSearch, payload.SearchInput{Run: run, State: st}, &res, func(f workflow.ChildWorkflowFuture) { p.child = f })

@@ -123,7 +123,7 @@ func (p *pipeline) listen(ctx workflow.Context) {
 		}
 		p.status.Search = &st
 		p.show(ctx)
-		if err := upsert(ctx, p.in, payload.PhaseSearch, &st); err != nil {
+		if err := upsert(ctx, p.in.Attributes, payload.PhaseSearch, &st); err != nil {
 			workflow.GetLogger(ctx).Warn("search attributes not set", "error", err)
 		}
 	}
@@ -141,6 +141,32 @@ func (p *pipeline) forward(ctx workflow.Context) {
 		p.sent = c.Seq
 		if err := p.child.SignalChildWorkflow(ctx, signalControl, c).Get(ctx, nil); err != nil {
 			workflow.GetLogger(ctx).Info("the search or training has ended before it could be told", "error", err)
+		}
+	}
+}
+
+// obey is the child's end of [pipeline.forward]: it keeps control at the newest one that the run
+// has sent, and calls show after each change. drain obeys the signals that have arrived but not
+// been received.
+func obey(ctx workflow.Context, control *payload.Control, show func(workflow.Context)) (drain func(workflow.Context)) {
+	signals := workflow.GetSignalChannel(ctx, signalControl)
+	adopt := func(ctx workflow.Context, c payload.Control) {
+		if c.Seq > control.Seq {
+			*control = c
+			show(ctx)
+		}
+	}
+	workflow.Go(ctx, func(ctx workflow.Context) {
+		for {
+			var c payload.Control
+			signals.Receive(ctx, &c)
+			adopt(ctx, c)
+		}
+	})
+	return func(ctx workflow.Context) {
+		var c payload.Control
+		for signals.ReceiveAsync(&c) {
+			adopt(ctx, c)
 		}
 	}
 }

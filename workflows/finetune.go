@@ -31,10 +31,10 @@ func Finetune(ctx workflow.Context, in payload.FinetuneInput) (payload.FinishFin
 
 // training is a training in progress.
 type training struct {
-	in      payload.FinetuneInput
-	st      payload.Training
-	phase   string
-	signals workflow.ReceiveChannel
+	in    payload.FinetuneInput
+	st    payload.Training
+	phase string
+	drain func(workflow.Context) // see [obey]
 }
 
 // run goes through the phases. more is true if the workflow has to continue as new.
@@ -104,23 +104,12 @@ func (t *training) next() (stop int, left bool) {
 // train runs the activity that trains up to a stop. When the user pauses or stops the training, the
 // activity is cancelled at once, which loses at most the steps since its last checkpoint.
 func (t *training) train(ctx workflow.Context, to int) error {
-	flight, cancel := workflow.WithCancel(ctx)
-	defer cancel()
 	var res payload.TrainResult
-	var failed error
-	ended := false
-	workflow.Go(flight, func(ctx workflow.Context) {
+	interrupted, failed := interruptible(ctx, func() bool { return t.paused() || t.stopped() }, func(ctx workflow.Context) (err error) {
 		summary := fmt.Sprintf("steps %d-%d of %d", t.st.Step+1, to, t.st.Steps)
-		res, failed = do[payload.TrainResult](ctx, t.in.Tuning, ActivityTrain, summary, payload.TrainInput{Folder: t.in.Folder, Shared: t.st.Shared, To: to})
-		ended = true
-	})
-	// The error of a cancelled ctx is handled below, once the activity has ended.
-	_ = workflow.Await(ctx, func() bool { return ended || t.paused() || t.stopped() })
-	interrupted := !ended
-	cancel()
-	if err := awaitEnd(ctx, func() bool { return ended }); err != nil {
+		res, err = do[payload.TrainResult](ctx, t.in.Tuning, ActivityTrain, summary, payload.TrainInput{Folder: t.in.Folder, Shared: t.st.Shared, To: to})
 		return err
-	}
+	})
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
@@ -147,10 +136,7 @@ func (t *training) take(res payload.TrainResult) {
 func (t *training) enter(ctx workflow.Context, phase string) error {
 	t.phase = phase
 	t.show(ctx)
-	if !t.in.Attributes {
-		return nil
-	}
-	return workflow.UpsertTypedSearchAttributes(ctx, AttributePhase.ValueSet(phase))
+	return upsert(ctx, t.in.Attributes, phase, nil)
 }
 
 // show updates the page in the UI.

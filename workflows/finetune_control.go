@@ -43,31 +43,8 @@ func (t *training) handle(ctx workflow.Context) error {
 	if err != nil {
 		return err
 	}
-	t.signals = workflow.GetSignalChannel(ctx, signalControl)
-	workflow.Go(ctx, func(ctx workflow.Context) {
-		for {
-			var c payload.Control
-			t.signals.Receive(ctx, &c)
-			t.obey(ctx, c)
-		}
-	})
+	t.drain = obey(ctx, &t.st.Parent, t.show)
 	return nil
-}
-
-// obey adopts the run's control if it is newer than the present one.
-func (t *training) obey(ctx workflow.Context, c payload.Control) {
-	if c.Seq > t.st.Parent.Seq {
-		t.st.Parent = c
-		t.show(ctx)
-	}
-}
-
-// drain obeys the signals that have arrived but not been received.
-func (t *training) drain(ctx workflow.Context) {
-	var c payload.Control
-	for t.signals.ReceiveAsync(&c) {
-		t.obey(ctx, c)
-	}
 }
 
 // over returns an error if the training can no longer change.

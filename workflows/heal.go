@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -79,10 +78,7 @@ func (p *pipeline) healPoints(ctx workflow.Context, plan payload.HealResult) (fa
 
 // healPoint trains one point and measures it.
 func (p *pipeline) healPoint(ctx workflow.Context, point payload.HealPoint, plan payload.HealResult) error {
-	o := workflow.ChildWorkflowOptions{WorkflowID: p.status.Healing.Flow, StaticSummary: "healing of " + point.ID}
-	if p.in.Attributes {
-		o.TypedSearchAttributes = temporal.NewSearchAttributes(AttributeModel.ValueSet(p.in.Model), AttributePhase.ValueSet(payload.PhasePrepare))
-	}
+	o := childOptions(p.status.Healing.Flow, "healing of "+point.ID, p.in.Model, payload.PhasePrepare, p.in.Attributes)
 	in := payload.FinetuneInput{Folder: point.Folder, ID: p.status.Healing.Flow, Model: p.in.Model, Method: plan.Method, Objective: plan.Objective, Steps: plan.Steps,
 		Tuning: p.in.Tuning, Attributes: p.in.Attributes, Training: payload.Training{Parent: p.control}}
 	p.sent = p.control.Seq

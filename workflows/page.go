@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -38,11 +39,7 @@ func setPage(ctx workflow.Context, page func() string) {
 // runPage returns the page of a run.
 func runPage(in payload.RunInput, s payload.Status) string {
 	var b strings.Builder
-	target := in.Target
-	if target == "" {
-		target = "whole front"
-	}
-	b.WriteString(fmt.Sprintf("**%s** · %s · %s · %s · seed %d\n\n", in.Model, in.Space, target, in.Method, in.Seed))
+	b.WriteString(fmt.Sprintf("**%s** · %s · %s · %s · seed %d\n\n", in.Model, in.Space, cmp.Or(in.Target, "whole front"), in.Method, in.Seed))
 	b.WriteString(phaseLine(s) + "\n\n")
 	if p := s.Prepared; p != nil {
 		b.WriteString(fmt.Sprintf("- model: %s, %s in 16 bits\n- space: %s\n", p.Model, megabytes(p.DenseBytes), p.SpaceText))
@@ -146,42 +143,34 @@ func frontTable(rows []payload.FrontRow) string {
 	for _, r := range rows {
 		held, healed = held || r.HeldOut != nil, healed || r.Healed != nil
 	}
-	var b strings.Builder
-	b.WriteString("| size | bits/weight |")
+	titles := []string{"size", "bits/weight"}
 	for _, o := range objective.List() {
-		b.WriteString(" " + o.Title + " |")
+		titles = append(titles, o.Title)
 	}
 	if held {
-		b.WriteString(" held-out NLL | uniform | gain |")
+		titles = append(titles, "held-out NLL", "uniform", "gain")
 	}
 	if healed {
-		b.WriteString(" healed NLL | healed size |")
+		titles = append(titles, "healed NLL", "healed size")
 	}
-	b.WriteString(" id |\n|---:|---:|" + strings.Repeat("---:|", len(objective.List())))
-	if held {
-		b.WriteString("---:|---:|---:|")
-	}
-	if healed {
-		b.WriteString("---:|---:|")
-	}
-	b.WriteString("---|\n")
+	table := "| " + strings.Join(titles, " | ") + " | id |\n|" + strings.Repeat("---:|", len(titles)) + "---|\n"
 	for _, r := range rows {
-		b.WriteString(fmt.Sprintf("| %s | %.3f |", megabytes(r.Bytes), r.Bits))
+		table += fmt.Sprintf("| %s | %.3f |", megabytes(r.Bytes), r.Bits)
 		for _, o := range objective.List() {
 			if r.Scored() {
-				b.WriteString(" " + strconv.FormatFloat(*r.Of(o), 'f', 4, 64))
+				table += " " + strconv.FormatFloat(*r.Of(o), 'f', 4, 64)
 			}
-			b.WriteString(" |")
+			table += " |"
 		}
 		if held {
-			b.WriteString(heldOutCells(r))
+			table += heldOutCells(r)
 		}
 		if healed {
-			b.WriteString(healedCells(r.Healed))
+			table += healedCells(r.Healed)
 		}
-		b.WriteString(fmt.Sprintf(" `%s` |\n", r.ID[:min(len(r.ID), 12)]))
+		table += fmt.Sprintf(" `%.12s` |\n", r.ID)
 	}
-	return b.String() + searchedNote
+	return table + searchedNote
 }
 
 // heldOutCells returns the cells of a row's held-out scores.

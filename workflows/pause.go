@@ -1,6 +1,8 @@
 package workflows
 
 import (
+	"cmp"
+
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 )
@@ -31,10 +33,27 @@ func (p *pipeline) holding(ctx workflow.Context, f func(workflow.Context) error)
 	}
 }
 
+// interruptible runs f until it returns, or cancels it as soon as interrupt is true and waits for
+// its end. interrupted says that it had not returned by then. A cancelled ctx gives its error.
+func interruptible(ctx workflow.Context, interrupt func() bool, f func(workflow.Context) error) (interrupted bool, err error) {
+	flight, cancel := workflow.WithCancel(ctx)
+	ended := false
+	workflow.Go(flight, func(ctx workflow.Context) {
+		err = f(ctx)
+		ended = true
+	})
+	// The error of a cancelled ctx is handled below, once f has ended.
+	_ = workflow.Await(ctx, func() bool { return ended || interrupt() })
+	interrupted = !ended
+	cancel()
+	awaitEnd(ctx, func() bool { return ended })
+	return interrupted, cmp.Or(ctx.Err(), err)
+}
+
 // awaitEnd waits for a condition even if ctx is cancelled. Activities that were asked to stop must
 // have stopped before a workflow goes on or ends, or they would still write into the job's folder.
-func awaitEnd(ctx workflow.Context, ended func() bool) error {
+func awaitEnd(ctx workflow.Context, ended func() bool) {
 	patient, release := workflow.NewDisconnectedContext(ctx)
 	defer release()
-	return workflow.Await(patient, ended)
+	_ = workflow.Await(patient, ended) // which fails only if its context is cancelled
 }

@@ -56,9 +56,9 @@ type searcher struct {
 	in      payload.RunInput
 	st      payload.State
 	batches batches
-	signals workflow.ReceiveChannel
-	aside   string // see [payload.Status]
-	late    bool   // its time is up
+	drain   func(workflow.Context) // see [obey]
+	aside   string                 // see [payload.Status]
+	late    bool                   // its time is up
 }
 
 // handle sets up the queries and listens to the run.
@@ -69,31 +69,13 @@ func (s *searcher) handle(ctx workflow.Context) error {
 	if err := workflow.SetQueryHandler(ctx, QueryFront, func() ([]payload.FrontRow, error) { return s.st.Front, nil }); err != nil {
 		return err
 	}
-	s.signals = workflow.GetSignalChannel(ctx, signalControl)
-	workflow.Go(ctx, func(ctx workflow.Context) {
-		for {
-			var c payload.Control
-			s.signals.Receive(ctx, &c)
-			s.obey(ctx, c)
-		}
-	})
+	s.drain = obey(ctx, &s.st.Control, s.show)
 	return nil
 }
 
-// obey adopts a control if it is newer than the present one.
-func (s *searcher) obey(ctx workflow.Context, c payload.Control) {
-	if c.Seq > s.st.Control.Seq {
-		s.st.Control = c
-		setPage(ctx, func() string { return searchPage(s.status()) })
-	}
-}
-
-// drain obeys the signals that have arrived but not been received.
-func (s *searcher) drain(ctx workflow.Context) {
-	var c payload.Control
-	for s.signals.ReceiveAsync(&c) {
-		s.obey(ctx, c)
-	}
+// show updates the page in the UI.
+func (s *searcher) show(ctx workflow.Context) {
+	setPage(ctx, func() string { return searchPage(s.status()) })
 }
 
 // loop runs one step after another. more is true if the workflow has to continue as new.
@@ -158,14 +140,14 @@ func (s *searcher) take(ctx workflow.Context, adv payload.AdvanceResult) error {
 // between two reports to the run is a fiftieth of the time searched so far, so that a search of
 // weeks adds only a few hundred events to the run's history.
 func (s *searcher) publish(ctx workflow.Context) error {
-	setPage(ctx, func() string { return searchPage(s.status()) })
+	s.show(ctx)
 	now := workflow.Now(ctx)
 	if !s.st.Reported.IsZero() && now.Sub(s.st.Reported) < max(5*time.Second, now.Sub(s.st.Started)/50) {
 		return nil
 	}
 	s.st.Reported = now
 	s.tellRun(ctx)
-	return upsert(ctx, s.in, payload.PhaseSearch, &s.st)
+	return upsert(ctx, s.in.Attributes, payload.PhaseSearch, &s.st)
 }
 
 // tellRun sends the state to the run that this search belongs to. It does not wait for delivery:
@@ -188,9 +170,9 @@ func (s *searcher) status() payload.Status {
 	}
 }
 
-// upsert sets the search attributes of a workflow of a run.
-func upsert(ctx workflow.Context, in payload.RunInput, phase string, st *payload.State) error {
-	if !in.Attributes {
+// upsert sets the search attributes of a workflow, if its job has any. st may be nil.
+func upsert(ctx workflow.Context, attributes bool, phase string, st *payload.State) error {
+	if !attributes {
 		return nil
 	}
 	u := []temporal.SearchAttributeUpdate{AttributePhase.ValueSet(phase)}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -59,10 +58,7 @@ type subnets struct {
 
 // carryOut does a step and reports whether the user stopped it.
 func (s *subnets) carryOut(ctx workflow.Context, step *payload.SubnetsStep) (stopped bool, err error) {
-	o := workflow.ChildWorkflowOptions{WorkflowID: step.Flow(), StaticSummary: step.Does}
-	if s.in.Attributes {
-		o.TypedSearchAttributes = temporal.NewSearchAttributes(AttributeModel.ValueSet(s.in.Model), AttributePhase.ValueSet(payload.PhasePrepare))
-	}
+	o := childOptions(step.Flow(), step.Does, s.in.Model, payload.PhasePrepare, s.in.Attributes)
 	started := func(f workflow.ChildWorkflowFuture) {
 		var e workflow.Execution
 		_ = f.GetChildWorkflowExecution().Get(ctx, &e) // without it, the link leads to another tab
@@ -91,10 +87,7 @@ func (s *subnets) carryOut(ctx workflow.Context, step *payload.SubnetsStep) (sto
 func (s *subnets) enter(ctx workflow.Context, phase string) error {
 	s.phase = phase
 	s.show(ctx)
-	if !s.in.Attributes {
-		return nil
-	}
-	return workflow.UpsertTypedSearchAttributes(ctx, AttributePhase.ValueSet(phase))
+	return upsert(ctx, s.in.Attributes, phase, nil)
 }
 
 // show updates the page in the UI.

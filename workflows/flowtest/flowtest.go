@@ -10,8 +10,10 @@
 package flowtest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -97,12 +99,7 @@ func (a *Activities) Calls() []string {
 func (a *Activities) Failed() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var list []string
-	for c := range a.failed {
-		list = append(list, c)
-	}
-	slices.Sort(list)
-	return list
+	return slices.Sorted(maps.Keys(a.failed))
 }
 
 // enter runs the hook and, if it returns no error, records the call.
@@ -122,12 +119,8 @@ func (a *Activities) enter(ctx context.Context, name string, in any) error {
 func (a *Activities) Prepare(ctx context.Context, in payload.PrepareInput) (payload.PrepareResult, error) {
 	err := a.enter(ctx, workflows.ActivityPrepare, in)
 	a.Fill()
-	step := a.Step
-	if step == 0 {
-		step = -1
-	}
 	return payload.PrepareResult{
-		ModelDigest: "m0", BankID: "b0", BankDir: in.Folder + "/bank", Blocks: 8, Ranges: a.Ranges, Costs: a.Costs, Picks: a.Picks, Step: step,
+		ModelDigest: "m0", BankID: "b0", BankDir: in.Folder + "/bank", Blocks: 8, Ranges: a.Ranges, Costs: a.Costs, Picks: a.Picks, Step: cmp.Or(a.Step, -1),
 		Model: "pretended", SpaceText: "4 units x 2 levels", DenseBytes: 8e6, Files: a.Files,
 	}, err
 }
