@@ -164,8 +164,11 @@ func obey(ctx workflow.Context, control *payload.Control, show func(workflow.Con
 		}
 	})
 	return func(ctx workflow.Context) {
-		var c payload.Control
-		for signals.ReceiveAsync(&c) {
+		for {
+			var c payload.Control // a new one each time, since a signal leaves out what is false
+			if !signals.ReceiveAsync(&c) {
+				return
+			}
 			adopt(ctx, c)
 		}
 	}
