@@ -53,10 +53,6 @@ func Through(preceding level.Assignment, s *evaluator.Slot, b *bank.Bank) func(b
 				levels[m.Name] = l
 			}
 		}
-		variants, err := s.Variants([]level.Assignment{levels}, b)
-		if err != nil {
-			return nil, err
-		}
-		return variants[0], nil
+		return s.Variant(levels, b)
 	}
 }

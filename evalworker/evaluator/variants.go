@@ -37,16 +37,11 @@ func (s *Slot) Variants(all []level.Assignment, b *bank.Bank) ([]model.Variant, 
 			used[key] = made
 		}
 	}
-	made := make([]model.Replacement, len(builds))
-	err := Parallel(context.Background(), s.Threads, len(builds), func(i int) (err error) {
-		made[i], err = builds[i].run()
-		return err
-	})
-	if err != nil {
+	if err := Parallel(context.Background(), s.Threads, len(builds), func(i int) error { return builds[i].run() }); err != nil {
 		return nil, err
 	}
-	for i, m := range builds {
-		used[m.key] = made[i]
+	for _, m := range builds {
+		used[m.key] = m.made
 	}
 	s.levels = used
 	variants := make([]model.Variant, len(all))
@@ -57,6 +52,15 @@ func (s *Slot) Variants(all []level.Assignment, b *bank.Bank) ([]model.Variant, 
 		}
 	}
 	return variants, nil
+}
+
+// Variant is [Slot.Variants] for one assignment.
+func (s *Slot) Variant(levels level.Assignment, b *bank.Bank) (model.Variant, error) {
+	variants, err := s.Variants([]level.Assignment{levels}, b)
+	if err != nil {
+		return nil, err
+	}
+	return variants[0], nil
 }
 
 // AsRun returns a variant that also rounds the inputs of modules that v leaves unchanged if the
@@ -126,13 +130,14 @@ type build struct {
 	made  model.Replacement
 }
 
-func (b build) run() (made model.Replacement, err error) {
+// run replaces these by the level's.
+func (b *build) run() (err error) {
 	w := model.Decode(b.made.Weights)
 	if b.made.Weights, err = b.level.Build(w.Data, w.Rows, w.Cols, nil); err != nil {
-		return made, fault.Job("%s cannot be stored as %v: %w", b.unit, b.level, err)
+		return fault.Job("%s cannot be stored as %v: %w", b.unit, b.level, err)
 	}
 	b.made.Inputs = b.level.Inputs(b.made.Weights)
-	return b.made, nil
+	return nil
 }
 
 // level returns a level of a unit in the form that the evaluator takes. If it is not built yet, it

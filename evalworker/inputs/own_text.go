@@ -64,10 +64,8 @@ func WriteText(ctx context.Context, s *evaluator.Slot, job jobs.Run, report payl
 		return nil
 	}
 	o := TextOptions(job)
-	total := int64(o.Texts * o.Tokens)
-	err := selftext.Write(ctx, s, job.Text, o, func(done int) {
-		report(payload.Progress{Done: int64(done), Total: total, Unit: "tokens", Note: "the model writes its text"})
-	})
+	progress := payload.Progress{Total: int64(o.Texts * o.Tokens), Unit: "tokens", Note: "the model writes its text"}
+	err := selftext.Write(ctx, s, job.Text, o, report.Count(progress))
 	if err == nil {
 		copyText(ctx, job.Text, textCopy(s, job, o))
 	}

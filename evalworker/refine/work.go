@@ -58,7 +58,7 @@ func (w Work) Do(ctx context.Context, enough func() bool, report payload.Reporte
 		return false, err
 	}
 	next := 0
-	for next < len(r.byBlock) && r.has(next) {
+	for next < len(r.byBlock) && len(r.lacking(next)) == 0 {
 		next++
 	}
 	if next == len(r.byBlock) {
@@ -108,9 +108,6 @@ func (r *refiner) divide() error {
 	return nil
 }
 
-// has reports whether a block is refined.
-func (r *refiner) has(block int) bool { return len(r.lacking(block)) == 0 }
-
 // lacking returns the levels of a block that are yet to be built.
 func (r *refiner) lacking(block int) level.Assignment {
 	lacking := level.Assignment{}
@@ -128,11 +125,7 @@ func (r *refiner) variant() (model.Variant, error) {
 	maps.DeleteFunc(levels, func(unit string, l level.Level) bool {
 		return l.Calibrated() && !r.Into.Has(unit, l.Weights().String())
 	})
-	variants, err := r.Slot.Variants([]level.Assignment{levels}, r.Into)
-	if err != nil {
-		return nil, err
-	}
-	return variants[0], nil
+	return r.Slot.Variant(levels, r.Into)
 }
 
 // walk refines the blocks from next on. It begins where the stored hidden states are.

@@ -34,13 +34,12 @@ func owl(ctx context.Context, h *host.Host, r *rundir.Run, report payload.Report
 		return nil, err
 	}
 	defer h.Pool.Release(s)
-	progress := payload.Progress{Total: int64(s.Config().Layers), Unit: "blocks", Note: "counting outliers for the baseline " + RoleOWL}
-	report(progress)
+	count := report.Count(payload.Progress{Total: int64(s.Config().Layers), Unit: "blocks", Note: "counting outliers for the baseline " + RoleOWL})
+	count(0)
 	var ratios []float64
 	var modules [][]string // of the same blocks
-	err = s.Calibrate(ctx, text.Pick(text.Spread(price.WholeWindows)).Tokens, 0, s.Config().Layers, func(_ int, grams []evaluator.Gram) error {
-		progress.Done++
-		report(progress)
+	err = s.Calibrate(ctx, text.Pick(text.Spread(price.WholeWindows)).Tokens, 0, s.Config().Layers, func(block int, grams []evaluator.Gram) error {
+		count(block + 1)
 		if len(grams) == 0 { // a block without sub-blocks
 			return nil
 		}

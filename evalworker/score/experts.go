@@ -94,10 +94,7 @@ func expertsByText(ctx context.Context, h *host.Host, in writer.Input, report pa
 		return nil, fault.Job("--experts: evaluator %s does not route tokens to experts", o.slot.Key.Evaluator)
 	}
 	progress := payload.Progress{Total: int64(o.windows.Len()), Unit: "windows", Note: "experts"}
-	found, err := s.Contributions(ctx, o.windows.Tokens, func(done int) {
-		progress.Done = int64(done)
-		report(progress)
-	})
+	found, err := s.Contributions(ctx, o.windows.Tokens, report.Count(progress))
 	importance := map[string][]float64{}
 	for _, x := range found {
 		importance[x.Module] = x.Norms

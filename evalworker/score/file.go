@@ -66,19 +66,14 @@ func scoreFile(ctx context.Context, h *host.Host, in Input, report payload.Repor
 	progress := payload.Progress{Total: int64(windows.Len()), Unit: "windows"}
 	report(progress)
 	began := time.Now()
-	o, err := s.Evaluator.(*llama.Model).ScoreFile(ctx, all[1].GGUFPath(), windows.Tokens, func(done int) {
-		progress.Done = int64(done)
-		report(progress)
-	})
+	o, err := s.Evaluator.(*llama.Model).ScoreFile(ctx, all[1].GGUFPath(), windows.Tokens, report.Count(progress))
 	if err != nil {
 		return out, fmt.Errorf("evalworker: %s: %w", in.Model, err)
 	}
 	score := rundir.Score{Seconds: time.Since(began).Seconds()}
 	AddWindows(&score, o.Windows)
 	AddPositions(&score, o)
-	means := score.Means()
-	out.Windows, out.Tokens, out.NLL, out.Seconds = windows.Len(), score.Total(), means.NLL, score.Seconds
-	out.KL, out.PerToken = &means.KL, score.Positions.Summary()
+	out.setText(score, true)
 	out.FileBytes, out.Evaluator = all[1].FileBytes(), s.Computes()
 	out.Bytes = out.FileBytes
 	return out, nil

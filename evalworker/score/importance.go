@@ -144,17 +144,13 @@ func openObserved(ctx context.Context, h *host.Host, in ImportanceInput, by stri
 
 // moments returns the second moments of what all matrices of the model read.
 func (o observed) moments(ctx context.Context, report payload.Reporter) (all []evaluator.Moments, err error) {
-	progress := payload.Progress{Total: int64(o.windows.Len()), Unit: "windows"}
 	if s, ok := o.slot.Evaluator.(evaluator.Observer); ok {
-		return s.Moments(ctx, o.windows.Tokens, func(done int) {
-			progress.Done = int64(done)
-			report(progress)
-		})
+		return s.Moments(ctx, o.windows.Tokens, report.Count(payload.Progress{Total: int64(o.windows.Len()), Unit: "windows"}))
 	}
 	blocks := o.slot.Config().Layers + 1 // with the head
-	progress.Total, progress.Unit = int64(blocks), "blocks"
-	report(progress)
-	visit := func(_ int, grams []evaluator.Gram) error {
+	count := report.Count(payload.Progress{Total: int64(blocks), Unit: "blocks"})
+	count(0)
+	visit := func(block int, grams []evaluator.Gram) error {
 		for _, g := range grams {
 			if g.ByExpert != nil {
 				all = append(all, evaluator.Moments{Modules: g.Modules, Tokens: g.Experts, Squares: g.ByExpert})
@@ -166,8 +162,7 @@ func (o observed) moments(ctx context.Context, report payload.Reporter) (all []e
 			}
 			all = append(all, m)
 		}
-		progress.Done++
-		report(progress)
+		count(block + 1)
 		return nil
 	}
 	if o.bank != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/host"
+	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/evalworker/training"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -77,6 +78,15 @@ type Result struct {
 	RoundedInputs bool // the engine has rounded inputs as llama.cpp does, see [Input.ExactInputs]
 }
 
+// setText sets the scores on the text, with those beside a teacher if kl is set.
+func (r *Result) setText(s rundir.Score, kl bool) {
+	means := s.Means()
+	r.Windows, r.Tokens, r.NLL, r.Seconds = len(s.Tokens), s.Total(), means.NLL, s.Seconds
+	if kl {
+		r.KL, r.PerToken = &means.KL, s.Positions.Summary()
+	}
+}
+
 // Model scores one model on a whole text, on a task or on both, without a run folder.
 func Model(ctx context.Context, h *host.Host, in Input, report payload.Reporter) (Result, error) {
 	var out Result
@@ -120,7 +130,7 @@ func Model(ctx context.Context, h *host.Host, in Input, report payload.Reporter)
 	if out.Bytes, out.Bits, err = levels.Bytes(s.Config()); err != nil {
 		return out, err
 	}
-	candidates, err := s.Variants([]level.Assignment{levels}, b)
+	plain, err := s.Variant(levels, b)
 	if err != nil {
 		return out, err
 	}
@@ -128,7 +138,7 @@ func Model(ctx context.Context, h *host.Host, in Input, report payload.Reporter)
 	if err != nil {
 		return out, err
 	}
-	candidate, more, err := delta.Apply(s, candidates[0])
+	candidate, more, err := delta.Apply(s, plain)
 	if err != nil {
 		return out, err
 	}
@@ -156,11 +166,7 @@ func Model(ctx context.Context, h *host.Host, in Input, report payload.Reporter)
 		if err != nil {
 			return out, err
 		}
-		means := score.Means()
-		out.Windows, out.Tokens, out.NLL, out.Seconds = windows.Len(), score.Total(), means.NLL, score.Seconds
-		if kl {
-			out.KL, out.PerToken = &means.KL, score.Positions.Summary()
-		}
+		out.setText(score, kl)
 	}
 	if len(questions) > 0 {
 		reading := corpus.Latest

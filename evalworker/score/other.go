@@ -47,9 +47,9 @@ func Beside(ctx context.Context, h *host.Host, folder, path string, report paylo
 	if err != nil {
 		return out, err
 	}
-	means := score.Means()
-	return Result{Windows: in.own.Len(), Tokens: score.Total(), NLL: means.NLL, KL: &means.KL, PerToken: score.Positions.Summary(),
-		Seconds: score.Seconds, Bytes: file.FileBytes(), FileBytes: file.FileBytes(), Evaluator: s.Computes()}, nil
+	out = Result{Bytes: file.FileBytes(), FileBytes: file.FileBytes(), Evaluator: s.Computes()}
+	out.setText(score, true)
+	return out, nil
 }
 
 // matricesOf returns the variant of a model that has the matrices of a file.

@@ -104,7 +104,6 @@ func (p *Point) describe(c *export.Card) {
 	if len(c.Scores) > 0 {
 		c.Notes = append(c.Notes, "The bytes in the table of held-out scores are as the search counts them, without the metadata of the files.")
 	}
-
 }
 
 // OfRun returns the input that scores a point of a run, named as [front.Front.Lookup] takes it, as

@@ -58,10 +58,7 @@ func answers(ctx context.Context, s *evaluator.Slot, questions task.Task, readin
 	}
 	tokens := questions.Encode(encode, s.Config().MaxPositions)
 	progress := payload.Progress{Total: int64(len(variants) * len(tokens.Windows)), Unit: "choices"}
-	outcomes, err := s.ScoreContinuations(ctx, tokens.Windows, tokens.Starts, variants, func(done int) {
-		progress.Done = int64(done)
-		report(progress)
-	})
+	outcomes, err := s.ScoreContinuations(ctx, tokens.Windows, tokens.Starts, variants, report.Count(progress))
 	if err != nil {
 		return nil, err
 	}

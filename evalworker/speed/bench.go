@@ -198,11 +198,11 @@ func (b *bench) alone(ctx context.Context, s *evaluator.Slot, out *Rates) error 
 	b.step(s, "decoding")
 	m := s.Config().Modules()
 	out.Unit, out.Level = m[len(m)-1].Name, benchLevel(4).String()
-	one, err := s.Variants([]level.Assignment{{out.Unit: benchLevel(4)}}, nil)
+	one, err := s.Variant(level.Assignment{out.Unit: benchLevel(4)}, nil)
 	if err != nil {
 		return err
 	}
-	pack := packer(one[0][out.Unit].Weights, s.Numerics())
+	pack := packer(one[out.Unit].Weights, s.Numerics())
 	out.Decode, err = b.best(func() error { pack(); return ctx.Err() })
 	return err
 }

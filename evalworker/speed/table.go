@@ -80,11 +80,7 @@ func (s Search) variant(c search.Candidate) (model.Variant, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := s.Slot.Variants([]level.Assignment{levels}, nil)
-	if err != nil {
-		return nil, err
-	}
-	return all[0], nil
+	return s.Slot.Variant(levels, nil)
 }
 
 // timer measures a model once.

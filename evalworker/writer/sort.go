@@ -47,16 +47,15 @@ func Sort(ctx context.Context, pool *evaluator.Pool, in SortInput, report payloa
 	}
 	windows := all.Pick(all.Spread(max(1, int(in.Tokens)/in.SeqLen)))
 	layers, sorted := s.Config().Layers, model.Variant{}
-	progress := payload.Progress{Total: int64(layers), Unit: "blocks"}
-	report(progress)
-	err = s.Calibrate(ctx, windows.Tokens, 0, layers, func(_ int, grams []evaluator.Gram) error {
+	count := report.Count(payload.Progress{Total: int64(layers), Unit: "blocks"})
+	count(0)
+	err = s.Calibrate(ctx, windows.Tokens, 0, layers, func(block int, grams []evaluator.Gram) error {
 		for _, g := range grams {
 			if err := s.Sort(g, sorted); err != nil {
 				return err
 			}
 		}
-		progress.Done++
-		report(progress)
+		count(block + 1)
 		return nil
 	}, nil)
 	if err != nil {

@@ -41,13 +41,12 @@ type Subject struct {
 
 // candidate builds the variant of the model without and with the delta.
 func (x *Subject) candidate() (plain, merged model.Variant, err error) {
-	candidates, err := x.Slot.Variants([]level.Assignment{x.Levels}, x.Bank)
-	if err != nil {
+	if plain, err = x.Slot.Variant(x.Levels, x.Bank); err != nil {
 		return nil, nil, err
 	}
-	merged, added, err := x.Delta.Apply(x.Slot, candidates[0])
+	merged, added, err := x.Delta.Apply(x.Slot, plain)
 	x.merged = x.Delta != nil && added.Beside < x.Delta.Delta.Bytes()
-	return candidates[0], merged, err
+	return plain, merged, err
 }
 
 // outline returns the candidate with the sizes of its levels but without their weights, and the

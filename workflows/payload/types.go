@@ -504,6 +504,14 @@ func (r Reporter) Noted(note string) Reporter {
 	}
 }
 
+// Count returns a function that reports p with the given number of its units done.
+func (r Reporter) Count(p Progress) func(done int) {
+	return func(done int) {
+		p.Done = int64(done)
+		r(p)
+	}
+}
+
 // Phases of a run, in order. The phases of a training are prepare, train, finish and done.
 const (
 	PhasePrepare   = "prepare"
