@@ -1,8 +1,6 @@
 package evalworker
 
 import (
-	"encoding/json"
-	"os"
 	"path/filepath"
 
 	"github.com/paretopress/paretopress/evalworker/rundir"
@@ -14,9 +12,10 @@ import (
 // time.
 const bankScores = "scores"
 
-// bankScore returns the path of the shared copy of a score, or "" if the run has no bank.
+// bankScore returns the path of the shared copy of a score, or "" if the run has no bank or
+// scores of its own, with the numbers of a task or a command.
 func bankScore(r *rundir.Run, digest string) string {
-	if r.Prepared.Bank == nil {
+	if r.Prepared.Bank == nil || r.Job.Measures() {
 		return ""
 	}
 	return filepath.Join(r.BankDir(), bankScores, digest+".json")
@@ -26,11 +25,7 @@ func bankScore(r *rundir.Run, digest string) string {
 // has none.
 func scoreFromBank(r *rundir.Run, digest string) (s rundir.Score, ok bool) {
 	path := bankScore(r, digest)
-	if path == "" {
-		return s, false
-	}
-	data, err := os.ReadFile(path)
-	if err != nil || json.Unmarshal(data, &s) != nil || s.Digest != digest || s.Failed != "" || !s.Has(len(s.Windows)) || len(s.Windows) == 0 {
+	if path == "" || durable.ReadJSON(path, &s) != nil || s.Digest != digest || s.Failed != "" || !s.Has(len(s.Windows)) || len(s.Windows) == 0 {
 		return s, false
 	}
 	return s, writeComplete(r, s) == nil

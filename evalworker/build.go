@@ -28,11 +28,6 @@ func (w *Workbench) BuildLevels(ctx context.Context, in payload.BuildLevelsInput
 	if err != nil {
 		return payload.BuildLevelsResult{}, err
 	}
-	return w.buildLevels(ctx, r, in, report)
-}
-
-// buildLevels is BuildLevels for an open run.
-func (w *Workbench) buildLevels(ctx context.Context, r *rundir.Run, in payload.BuildLevelsInput, report Reporter) (payload.BuildLevelsResult, error) {
 	need, err := r.Needed(in.Ask, in.Candidates)
 	if err != nil {
 		return payload.BuildLevelsResult{}, err

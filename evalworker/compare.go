@@ -35,22 +35,9 @@ func (w *Workbench) Compare(ctx context.Context, folder string, report Reporter)
 	l := &local{bench: w, folder: folder, report: func(_ string, p payload.Progress) { report(p) }}
 	var failed error
 	for i := range left.Trials {
-		if failed = l.compare(ctx, r, left.Ask, i); failed != nil {
+		if failed = l.measure(ctx, r, jobdir.Left, left.Trials, i, i+1); failed != nil {
 			break
 		}
 	}
 	return errors.Join(failed, results.AddLeft(folder, front))
-}
-
-// compare builds the levels of a candidate that was left out, and measures it.
-func (l *local) compare(ctx context.Context, r *rundir.Run, left rundir.Ask, i int) error {
-	only := [2]int{i, i + 1}
-	blocks, err := l.bench.host.BlocksFor(r, left.Trials[i:i+1])
-	if err != nil {
-		return err
-	}
-	if err := l.build(ctx, blocks, payload.BuildLevelsInput{Ask: jobdir.Left, Candidates: only}); err != nil {
-		return err
-	}
-	return l.evaluate(ctx, jobdir.Left, [][2]int{only})
 }

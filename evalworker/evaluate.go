@@ -64,7 +64,7 @@ func (w *Workbench) Evaluate(ctx context.Context, in payload.EvaluateInput, repo
 			return out, err
 		}
 		s, ok, err := r.ReadScore(digest)
-		if !ok && a.Part == rundir.PartHeldOut && r.Prepared.Task == "" && !r.Job.Measures() {
+		if !ok && a.Part == rundir.PartHeldOut && r.Prepared.Task == "" {
 			if s, ok = scoreFromBank(r, digest); ok {
 				err = nil
 			}
@@ -121,7 +121,7 @@ func storeTrial(r *rundir.Run, t *pendingTrial, out *payload.EvaluateResult) err
 	if err := writeComplete(r, t.score); err != nil {
 		return err
 	}
-	if t.final && !r.Job.Measures() {
+	if t.final {
 		scoreToBank(r, t.score)
 	}
 	if t.score.Failed != "" {

@@ -34,6 +34,16 @@ type writtenFile struct {
 	Trial *writer.Trial `json:"trial,omitempty"`
 }
 
+// writtenFiles reads what a run says of its files, by their names in its folder. It says nothing
+// before the first one.
+func writtenFiles(folder string) (map[string]writtenFile, error) {
+	written := map[string]writtenFile{}
+	if err := durable.ReadJSON(filepath.Join(folder, jobdir.Files), &written); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return written, nil
+}
+
 // weightsOf returns what identifies the weights of a model in its file.
 func weightsOf(m front.Model) writtenFile {
 	f := writtenFile{Levels: m.Levels, Delta: m.DeltaDigest}
@@ -60,8 +70,8 @@ func (w *Workbench) WriteFiles(ctx context.Context, in payload.WriteFilesInput, 
 	if err != nil {
 		return out, err
 	}
-	written := map[string]writtenFile{}
-	if err := durable.ReadJSON(filepath.Join(in.Folder, jobdir.Files), &written); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	written, err := writtenFiles(in.Folder)
+	if err != nil {
 		return out, err
 	}
 	for _, f := range front.Files { // smallest first
@@ -131,17 +141,15 @@ func (w *Workbench) CheckFiles(ctx context.Context, in payload.CheckFilesInput, 
 // TrialOf returns how a file of a run, given by its name there, did in llama.cpp when it was
 // written; nil if the folder does not say.
 func TrialOf(folder, name string) *writer.Trial {
-	var written map[string]writtenFile
-	_ = durable.ReadJSON(filepath.Join(folder, jobdir.Files), &written) // then it does not say
+	written, _ := writtenFiles(folder) // then it does not say
 	return written[name].Trial
 }
 
 // Wrote reports whether a run has written a model of its front as one of its files. The front names
 // a better model before the file has it.
 func Wrote(folder string, f front.File, m front.Model) bool {
-	var written map[string]writtenFile
-	err := durable.ReadJSON(filepath.Join(folder, jobdir.Files), &written)
-	return err == nil && written[f.Path].holds(m)
+	written, _ := writtenFiles(folder) // a damaged file says nothing
+	return written[f.Path].holds(m)
 }
 
 // WroteBefore reports whether the model at path, a file or a folder, has a card that says that a
@@ -175,10 +183,7 @@ func (w *Workbench) writeFile(ctx context.Context, job jobs.Run, in ExportInput,
 // ReplacedFiles returns the names of a run's files that no longer have the size they were written
 // with: somebody has cut them short or put others in their place.
 func ReplacedFiles(folder string) (names []string) {
-	var written map[string]writtenFile
-	if durable.ReadJSON(filepath.Join(folder, jobdir.Files), &written) != nil {
-		return nil
-	}
+	written, _ := writtenFiles(folder) // a damaged file says nothing
 	for name, f := range written {
 		if info, err := os.Stat(filepath.Join(folder, name)); err == nil && f.Bytes > 0 && info.Size() != f.Bytes {
 			names = append(names, name)

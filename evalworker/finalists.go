@@ -35,25 +35,14 @@ func (w *Workbench) Finalists(ctx context.Context, in payload.FinalistsInput, re
 	if err != nil {
 		return payload.FinalistsResult{}, err
 	}
-	return w.grouped(r, trials, groups, medianTokenSeconds(last), in.Groups)
-}
-
-// grouped returns how the trials of the final ask are to be measured. groups has the size of
-// each group; apart is false for a workflow that knows no groups.
-func (w *Workbench) grouped(r *rundir.Run, trials []search.Trial, groups []int, secondsPerToken float64, apart bool) (payload.FinalistsResult, error) {
 	out := payload.FinalistsResult{Ask: jobdir.Final, Candidates: len(trials)}
-	if !apart {
+	if !in.Groups { // the workflow knows none
 		groups = []int{len(trials)}
 	}
 	from := 0
 	for _, n := range groups {
-		g := payload.FinalistsGroup{Candidates: [2]int{from, from + n}, Batches: batches(r, trials[from:from+n], secondsPerToken, w.host.Workers(r))}
-		for i := range g.Batches {
-			g.Batches[i][0] += from
-			g.Batches[i][1] += from
-		}
-		var err error
-		if g.Build, err = w.host.BlocksFor(r, trials[from:from+n]); err != nil {
+		g, err := w.group(r, trials, from, from+n, medianTokenSeconds(last))
+		if err != nil {
 			return out, err
 		}
 		if from == 0 {
@@ -64,4 +53,15 @@ func (w *Workbench) grouped(r *rundir.Run, trials []search.Trial, groups []int, 
 		from += n
 	}
 	return out, nil
+}
+
+// group returns the batches of the trials [from,to) of an ask, and the blocks in which they lack
+// levels. seconds is the time per token, 0 if it is not known.
+func (w *Workbench) group(r *rundir.Run, trials []search.Trial, from, to int, seconds float64) (g payload.FinalistsGroup, err error) {
+	g.Candidates = [2]int{from, to}
+	for _, b := range batches(r, trials[from:to], seconds, w.host.Workers(r)) {
+		g.Batches = append(g.Batches, [2]int{from + b[0], from + b[1]})
+	}
+	g.Build, err = w.host.BlocksFor(r, trials[from:to])
+	return g, err
 }

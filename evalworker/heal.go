@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/front"
@@ -22,7 +21,6 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -177,24 +175,6 @@ func (w *Workbench) healedScore(ctx context.Context, r *rundir.Run, point front.
 	return h, score, err
 }
 
-// measureHealed computes the score of a healed point.
-func (w *Workbench) measureHealed(ctx context.Context, r *rundir.Run, point front.Compressed, compare int, report Reporter) (h payload.HealedScore, score rundir.Score, err error) {
-	b, err := w.host.Bank(r)
-	if err != nil {
-		return h, score, err
-	}
-	s, err := w.host.Slot(ctx, r)
-	if err != nil {
-		return h, score, err
-	}
-	defer w.host.Pool.Release(s)
-	part := rundir.PartHeldOut
-	if compare > 0 {
-		part = rundir.PartSearch
-	}
-	return w.scoreHealed(ctx, r, s, point, part, b, report)
-}
-
 // ShareHealed puts what other machines need to measure a healed point into the store, but for the
 // levels: its training has them there.
 func (w *Workbench) ShareHealed(ctx context.Context, in payload.ScoreHealedInput, _ Reporter) (out payload.ShareTrainingResult, err error) {
@@ -227,13 +207,23 @@ func (w *Workbench) MeasureHealed(ctx context.Context, in payload.ScoreHealedInp
 	return out, err
 }
 
-// scoreHealed scores a point with its delta on a part of the text, unless it has a score already.
-func (w *Workbench) scoreHealed(ctx context.Context, r *rundir.Run, s *evaluator.Slot, point front.Compressed, of string, b *bank.Bank, report Reporter) (h payload.HealedScore, scored rundir.Score, err error) {
+// measureHealed scores a point with its delta, unless it has a score already: on the held-out text
+// or, to compare it after some steps, on that of the search.
+func (w *Workbench) measureHealed(ctx context.Context, r *rundir.Run, point front.Compressed, compare int, report Reporter) (h payload.HealedScore, scored rundir.Score, err error) {
+	b, err := w.host.Bank(r)
+	if err != nil {
+		return h, scored, err
+	}
+	s, err := w.host.Slot(ctx, r)
+	if err != nil {
+		return h, scored, err
+	}
+	defer w.host.Pool.Release(s)
 	levels, err := evaluator.ReadLevels(filepath.Join(r.Folder, filepath.FromSlash(point.Config)), s.Config(), b)
 	if err != nil {
 		return h, scored, err
 	}
-	candidates, err := s.Variants([]level.Assignment{levels}, b)
+	plain, err := s.Variant(levels, b)
 	if err != nil {
 		return h, scored, err
 	}
@@ -241,23 +231,24 @@ func (w *Workbench) scoreHealed(ctx context.Context, r *rundir.Run, s *evaluator
 	if err != nil {
 		return h, scored, err
 	}
-	candidate, more, err := delta.Apply(s, candidates[0])
+	candidate, more, err := delta.Apply(s, plain)
 	if err == nil && r.Prepared.AsLlamaCpp {
 		candidate, err = s.AsLlamaCpp(candidate, levels)
 	}
 	if err != nil {
 		return h, scored, err
 	}
-	windows := r.FinalWindows
-	if of != rundir.PartHeldOut {
-		windows = func() (corpus.Windows, error) { return r.Windows(of) }
+	var part corpus.Windows
+	if compare > 0 {
+		part, err = r.Windows(rundir.PartSearch)
+	} else {
+		part, err = r.FinalWindows()
 	}
-	part, err := windows()
 	if err != nil {
 		return h, scored, err
 	}
 	h = payload.HealedScore{Delta: delta.Digest, Score: healedDigest(r, point.Levels, delta.Digest, part), Beside: more.Beside, Method: string(delta.Delta.Options.Method)}
-	if of == rundir.PartHeldOut {
+	if compare == 0 {
 		if err := score.AnswerTask(ctx, r, s, h.Score, candidate, report); err != nil {
 			return h, scored, err
 		}

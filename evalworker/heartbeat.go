@@ -32,6 +32,5 @@ func alive(ctx context.Context, c beater, token []byte, timeout time.Duration, d
 	call, cancel := context.WithTimeout(ctx, max(timeout, workflows.HeartbeatDelay))
 	defer cancel()
 	err := c.RecordActivityHeartbeat(call, token, details...)
-	var late *serviceerror.DeadlineExceeded
-	return err == nil || call.Err() != nil || errors.As(err, &late) || errors.Is(err, context.DeadlineExceeded)
+	return err == nil || call.Err() != nil || errors.As(err, new(*serviceerror.DeadlineExceeded)) || errors.Is(err, context.DeadlineExceeded)
 }

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -109,10 +111,7 @@ func (l *local) run(ctx context.Context, in payload.RunInput) (payload.ReportRes
 		return payload.ReportResult{}, err
 	}
 	for _, g := range fin.Groups() {
-		if err := l.build(ctx, g.Build, payload.BuildLevelsInput{Ask: fin.Ask, Candidates: g.Candidates}); err != nil {
-			return payload.ReportResult{}, err
-		}
-		if err := l.evaluate(ctx, fin.Ask, g.Batches); err != nil {
+		if err := l.evaluate(ctx, fin.Ask, g); err != nil {
 			return payload.ReportResult{}, err
 		}
 	}
@@ -196,10 +195,7 @@ func (l *local) search(ctx context.Context, step int, budget int64, advanced fun
 		if err != nil || adv.Done {
 			return step, err
 		}
-		if err := l.build(ctx, adv.Build, payload.BuildLevelsInput{Ask: adv.Ask}); err != nil {
-			return step, err
-		}
-		if err := l.evaluate(ctx, adv.Ask, adv.Batches); err != nil {
+		if err := l.evaluate(ctx, adv.Ask, payload.FinalistsGroup{Build: adv.Build, Batches: adv.Batches}); err != nil {
 			return step, err
 		}
 		step = adv.Step
@@ -276,11 +272,24 @@ func (l *local) healPoint(ctx context.Context, point payload.HealPoint, plan pay
 	return err
 }
 
-// evaluate scores the batches of an ask, as many at a time as there are slots.
-func (l *local) evaluate(ctx context.Context, name string, batches [][2]int) error {
-	return evaluator.Parallel(ctx, l.bench.host.Options.Slots, len(batches), func(i int) error {
-		in := payload.EvaluateInput{Folder: l.folder, Ask: name, From: batches[i][0], To: batches[i][1]}
+// evaluate builds the levels that some candidates of an ask lack, and scores their batches, as many
+// at a time as there are slots.
+func (l *local) evaluate(ctx context.Context, ask string, g payload.FinalistsGroup) error {
+	if err := l.build(ctx, g.Build, payload.BuildLevelsInput{Ask: ask, Candidates: g.Candidates}); err != nil {
+		return err
+	}
+	return evaluator.Parallel(ctx, l.bench.host.Options.Slots, len(g.Batches), func(i int) error {
+		in := payload.EvaluateInput{Folder: l.folder, Ask: ask, From: g.Batches[i][0], To: g.Batches[i][1]}
 		_, err := l.bench.Evaluate(ctx, in, l.reporter(workflows.ActivityEvaluate))
 		return err
 	})
+}
+
+// measure evaluates the trials [from,to) of an ask that no step has divided into batches.
+func (l *local) measure(ctx context.Context, r *rundir.Run, ask string, trials []search.Trial, from, to int) error {
+	g, err := l.bench.group(r, trials, from, to, 0)
+	if err != nil {
+		return err
+	}
+	return l.evaluate(ctx, ask, g)
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
-	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // oracleQuestion is a line that [Workbench.Answer] reads.
@@ -138,14 +137,7 @@ func (w *Workbench) answer(ctx context.Context, r *rundir.Run, line []byte) (a o
 	}
 	defer func() { _ = os.Remove(filepath.Join(r.Folder, name)) }() // jobs rm takes what stays
 	l := &local{bench: w, folder: r.Folder}
-	blocks, err := w.host.BlocksFor(r, ask.Trials)
-	if err == nil {
-		err = l.build(ctx, blocks, payload.BuildLevelsInput{Ask: name})
-	}
-	if err == nil {
-		err = l.evaluate(ctx, name, [][2]int{{0, 1}})
-	}
-	if err != nil {
+	if err := l.measure(ctx, r, name, ask.Trials, 0, 1); err != nil {
 		return a, err
 	}
 	s, _, err := r.ReadScore(digest)

@@ -1,7 +1,6 @@
 package evalworker
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -28,17 +27,10 @@ func writePartial(r *rundir.Run, s rundir.Score) error {
 // readPartial returns the incomplete score with the given digest, or an empty one if there is none
 // or it cannot be read.
 func readPartial(r *rundir.Run, digest string, windows []int) rundir.Score {
-	fresh := rundir.Score{Digest: digest, Windows: windows}
-	data, err := os.ReadFile(partialFile(r, digest))
-	if err != nil {
-		return fresh
-	}
 	var s rundir.Score
-	if err := json.Unmarshal(data, &s); err != nil || s.Digest != digest || !slices.Equal(s.Windows, windows) {
-		return fresh
-	}
-	if n := len(s.Tokens); s.Failed != "" || n > len(windows) || !s.Has(n) {
-		return fresh
+	err := durable.ReadJSON(partialFile(r, digest), &s)
+	if n := len(s.Tokens); err != nil || s.Digest != digest || !slices.Equal(s.Windows, windows) || s.Failed != "" || n > len(windows) || !s.Has(n) {
+		return rundir.Score{Digest: digest, Windows: windows}
 	}
 	return s
 }

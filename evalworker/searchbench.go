@@ -241,14 +241,7 @@ func (l *local) scoreHeldOut(ctx context.Context, r *rundir.Run, ask rundir.Ask,
 	if err := durable.Write(filepath.Join(r.Folder, jobdir.Curve), durable.EncodeJSON(ask)); err != nil {
 		return err
 	}
-	missing, err := l.bench.host.BlocksFor(r, ask.Trials)
-	if err != nil {
-		return err
-	}
-	if err := l.build(ctx, missing, payload.BuildLevelsInput{Ask: jobdir.Curve}); err != nil {
-		return err
-	}
-	if err := l.evaluate(ctx, jobdir.Curve, batches(r, ask.Trials, 0, 1)); err != nil {
+	if err := l.measure(ctx, r, jobdir.Curve, ask.Trials, 0, len(ask.Trials)); err != nil {
 		return err
 	}
 	for i, t := range ask.Trials {

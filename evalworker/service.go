@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -178,10 +179,5 @@ func ofMachine(err error, name string) bool {
 	if workflows.InPool(name) { // the run's home has opened the model, so this copy is broken
 		signs = append(signs, fault.ErrChanged, fault.ErrMalformed)
 	}
-	for _, sign := range signs {
-		if errors.Is(err, sign) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(signs, func(sign error) bool { return errors.Is(err, sign) })
 }

@@ -31,7 +31,7 @@ func (w *Workbench) Survey(ctx context.Context, folder string, levels []level.Le
 		return nil, err
 	}
 	for _, part := range ranges {
-		if _, err := w.buildLevels(ctx, r, payload.BuildLevelsInput{From: part[0], To: part[1]}, reporter("bank")); err != nil {
+		if _, err := w.buildNeeded(ctx, r, need, payload.BuildLevelsInput{From: part[0], To: part[1]}, reporter("bank")); err != nil {
 			return nil, err
 		}
 	}
