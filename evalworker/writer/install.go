@@ -231,18 +231,13 @@ func checkSources(sources []string, paths ...string) error {
 // install moves the model and its other files, which are complete in the folder of path, to where
 // they belong, all or none.
 func (in Input) install(path string, card export.Card, made exported) error {
-	if in.IsFolder() {
-		if !in.NoCard {
-			if err := durable.Write(filepath.Join(path, cardFile), card.Markdown()); err != nil {
-				return fmt.Errorf("writer: %w", err)
-			}
-		}
-		return installFolder(path, in.Out, in.Force)
-	}
 	if !in.NoCard {
-		if err := durable.Write(path+cardSuffix, card.Markdown()); err != nil {
+		if err := durable.Write(Input{Format: in.Format, Out: path}.card(), card.Markdown()); err != nil {
 			return fmt.Errorf("writer: %w", err)
 		}
+	}
+	if in.IsFolder() {
+		return installFolder(path, in.Out, in.Force)
 	}
 	if in.TensorTypes != "" {
 		if err := durable.Write(in.TensorTypes, export.TensorTypes(made.tensors)); err != nil {

@@ -14,22 +14,6 @@ func (in Input) mlx() export.MLXOptions {
 	return export.MLXOptions{Dtype: strings.ToUpper(in.Dense), Simulated: in.Simulated}
 }
 
-// checkMLX is [Input.check] for a folder for MLX.
-func (in Input) checkMLX(x *Subject) error {
-	if x.adapter {
-		return fault.Job("writer: --format %s cannot hold the delta %s beside quantized levels: --simulated merges it into 16-bit weights", in.Format, x.Delta.Name)
-	}
-	planned, _, err := x.outline()
-	if err != nil {
-		return err
-	}
-	size, err := export.MLXPlan(x.Slot.Checkpoint, planned, in.mlx())
-	if err != nil {
-		return fault.Mark(fault.ErrJob, err)
-	}
-	return in.checkDiskSpace(size)
-}
-
 // writeMLX writes a candidate as a folder for MLX.
 func (in Input) writeMLX(path string, ck *model.Checkpoint, cand model.Variant, progress func(done, total int64) error) (exported, error) {
 	o := in.mlx()

@@ -327,37 +327,18 @@ func (in Input) check(x *Subject) (err error) {
 	if x.adapter, err = in.needsAdapter(x); err != nil {
 		return err
 	}
-	if in.Format == FormatMLX {
-		return in.checkMLX(x)
-	}
-	if x.adapter && in.Format == FormatGGUF { // in a folder it is replaced with everything else
+	switch { // in a Hugging Face folder an adapter is replaced with everything else
+	case x.adapter && in.Format == FormatMLX:
+		return fault.Job("writer: --format %s cannot hold the delta %s beside quantized levels: --simulated merges it into 16-bit weights", in.Format, x.Delta.Name)
+	case x.adapter && in.Format == FormatGGUF:
 		if err := in.checkPaths(in.adapter()); err != nil {
 			return err
 		}
 		if err := in.checkOwnAdapter(); err != nil {
 			return err
 		}
-	}
-	if in.Format == FormatHuggingFace {
-		if in.Cache == level.CacheFP8 { // how large they become is not known yet
-			x.cache = make([]model.CachePeaks, x.Slot.Config().Layers)
-		}
-		planned, _, err := x.outline()
-		if err != nil {
-			return err
-		}
-		size, err := export.HFPlan(x.Slot.Checkpoint, planned, in.huggingFace(x))
-		if err != nil {
-			return fault.Mark(fault.ErrJob, err)
-		}
-		if x.adapter {
-			p, err := x.peft(in, nil)
-			if err != nil {
-				return err
-			}
-			size += p.bytes
-		}
-		return in.checkDiskSpace(size)
+	case in.Format == FormatHuggingFace && in.Cache == level.CacheFP8: // how large they become is not known yet
+		x.cache = make([]model.CachePeaks, x.Slot.Config().Layers)
 	}
 	size, err := in.size(x)
 	if err != nil {
@@ -374,14 +355,31 @@ func (in Input) checkDiskSpace(bytes int64) error {
 	return nil
 }
 
-// size returns the size of the GGUF file, including an adapter, before any level is built.
+// size returns the size of the export, including an adapter, before any level is built.
 func (in Input) size(x *Subject) (int64, error) {
-	// Levels that no ggml type stores are known by their size only here; the others are counted by
-	// their type below.
-	others, levels, err := x.outline()
+	planned, levels, err := x.outline()
 	if err != nil {
 		return 0, err
 	}
+	var size int64
+	switch in.Format {
+	case FormatMLX:
+		size, err = export.MLXPlan(x.Slot.Checkpoint, planned, in.mlx())
+	case FormatHuggingFace:
+		if size, err = export.HFPlan(x.Slot.Checkpoint, planned, in.huggingFace(x)); err == nil && x.adapter {
+			p, err := x.peft(in, nil)
+			return size + p.bytes, err
+		}
+	default:
+		size, err = in.ggufSize(x, planned, levels)
+	}
+	return size, fault.Mark(fault.ErrJob, err)
+}
+
+// ggufSize is [Input.size] for a GGUF file, given the outline of the candidate.
+func (in Input) ggufSize(x *Subject, others model.Variant, levels level.Assignment) (int64, error) {
+	// Levels that no ggml type stores are known by their size only here; the others are counted by
+	// their type below.
 	types := map[string]packed.GGMLType{}
 	for unit, l := range levels {
 		if t, ok := l.GGML(); ok {
@@ -397,7 +395,7 @@ func (in Input) size(x *Subject) (int64, error) {
 	o.Untied = ok && head != x.Levels[c.EmbeddingUnit()]
 	sizes, err := export.GGUFBytes(x.Slot.Checkpoint, others, o)
 	if err != nil {
-		return 0, fault.Mark(fault.ErrJob, err)
+		return 0, err
 	}
 	size := sizes.Fixed
 	if x.Bank != nil && x.Bank.Header().Rotation > 0 {
@@ -407,7 +405,7 @@ func (in Input) size(x *Subject) (int64, error) {
 		n := sizes.Assigned(unit)
 		if t, ok := types[unit]; ok {
 			if n, err = sizes.Unit(unit, t); err != nil {
-				return 0, fault.Mark(fault.ErrJob, err)
+				return 0, err
 			}
 		}
 		size += n
@@ -415,7 +413,7 @@ func (in Input) size(x *Subject) (int64, error) {
 	if x.adapter {
 		n, err := export.GGUFAdapterBytes(x.Slot.Checkpoint, others, x.Delta.Factors(), o)
 		if err != nil {
-			return 0, fault.Mark(fault.ErrJob, err)
+			return 0, err
 		}
 		size += n
 	}
