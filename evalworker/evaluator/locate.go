@@ -63,20 +63,16 @@ func Companions(folder string, paths []string) (more []string) {
 
 // Paths returns the files of a model that only this machine has by that name: none for one on the
 // Hugging Face hub and for the builtin one.
-func (p *Pool) Paths(ctx context.Context, ref string) ([]string, error) {
+func (p *Pool) Paths(_ context.Context, ref string) ([]string, error) {
 	if hub.IsRef(ref) {
 		return nil, nil
-	}
-	path, err := p.Locate(ctx, ref, nil)
-	if err != nil {
-		return nil, err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if ck := p.checkpoints[ref]; ck != nil {
 		return ck.Paths(), nil
 	}
-	ck, err := model.OpenAny(path)
+	ck, err := model.OpenAny(ref)
 	if err != nil {
 		return nil, err
 	}

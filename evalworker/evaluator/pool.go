@@ -200,18 +200,20 @@ func (p *Pool) slot(key Key, path string, cache int64, student *model.Checkpoint
 			return nil, fault.Job("there is no evaluator %q", key.Evaluator)
 		}
 	}
-	ck, err := p.open(key, path)
+	ck, err := p.shared(key.Ref, path, key.Evaluator != "")
 	if err != nil {
 		return nil, err
 	}
+	defer p.closeUnused(ck) // if it gets no slot
+	if want := key.Digest; want != "" && ck.digest != want {
+		return nil, fault.Mark(fault.ErrChanged, fmt.Errorf("model %s has SHA-256 %.12s, the run began with %.12s", key.Ref, ck.digest, want))
+	}
 	view, err := viewOf(ck.Checkpoint, key, student)
 	if err != nil {
-		p.closeUnused(ck)
 		return nil, err
 	}
 	loaded, err := load(view, LoadOptions{Threads: p.threads, Numerics: key.Numerics, Cache: cache, Teachers: p.teachers.limit})
 	if err != nil {
-		p.closeUnused(ck)
 		return nil, err
 	}
 	ck.users++
@@ -239,20 +241,8 @@ func viewOf(ck *model.Checkpoint, key Key, student *model.Checkpoint) (*model.Ch
 	return ck, fault.Mark(fault.ErrJob, err)
 }
 
-// open returns the checkpoint of a key, whose file is at path. The caller holds p.mu.
-func (p *Pool) open(key Key, path string) (*checkpoint, error) {
-	ck, err := p.shared(key.Ref, path, key.Evaluator != "")
-	if err != nil {
-		return nil, err
-	}
-	if want := key.Digest; want != "" && ck.digest != want {
-		defer p.closeUnused(ck)
-		return nil, fault.Mark(fault.ErrChanged, fmt.Errorf("model %s has SHA-256 %.12s, the run began with %.12s", key.Ref, ck.digest, want))
-	}
-	return ck, nil
-}
-
-// shared returns the checkpoint of ref. With listed, the list of its matrices is enough.
+// shared returns the checkpoint of ref, whose file is at path. With listed, the list of its
+// matrices is enough. The caller holds p.mu.
 func (p *Pool) shared(ref, path string, listed bool) (*checkpoint, error) {
 	if ck := p.checkpoints[ref]; ck != nil && (listed || InEngine(ck.Config())) {
 		return ck, nil

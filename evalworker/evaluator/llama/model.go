@@ -151,16 +151,6 @@ func pick(devices []llama.Device, name string) (best llama.Device) {
 	return best
 }
 
-// call calls the child, and starts one if there is none.
-func (m *Model) call(ctx context.Context, method string, args, reply any) error {
-	if m.child == nil || !m.child.Alive() {
-		if err := m.start(ctx); err != nil {
-			return err
-		}
-	}
-	return m.child.Call(ctx, method, args, reply)
-}
-
 // Config implements [evaluator.Evaluator].
 func (m *Model) Config() model.Config { return m.config }
 
@@ -201,6 +191,5 @@ func (m *Model) check(windows [][]int32) error {
 
 // died reports whether an error is the death of a child that had the model.
 func died(err error) bool {
-	var start startError
-	return errors.Is(err, llama.ErrDied) && !errors.As(err, &start)
+	return errors.Is(err, llama.ErrDied) && !errors.As(err, new(startError))
 }

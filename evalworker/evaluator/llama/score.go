@@ -76,7 +76,7 @@ func (m *Model) teach(ctx context.Context, t *teacher, window []int32) error {
 	if err := m.apply(ctx, t.of); err != nil {
 		return err
 	}
-	return m.call(ctx, llama.MethodTeach, llama.TeachArgs{Key: t.key + evaluator.WindowKey(window), Window: window}, &llama.None{})
+	return m.child.Call(ctx, llama.MethodTeach, llama.TeachArgs{Key: t.key + evaluator.WindowKey(window), Window: window}, &llama.None{})
 }
 
 // Score implements [evaluator.Evaluator].

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 
 	"github.com/paretopress/paretopress/internal/device"
@@ -68,7 +67,7 @@ func (s *Stopwatch) Table(c model.Config) device.Table {
 
 // Card returns the memory of the graphics card that is timed, or 0 unless it is one with its own.
 func (s *Stopwatch) Card() int64 {
-	if d := s.runtime.device; d.GPU && !d.Integrated && runtime.GOOS != "darwin" {
+	if d := s.runtime.device; ownsMemory(d) {
 		return d.Total
 	}
 	return 0
