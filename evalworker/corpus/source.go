@@ -10,6 +10,7 @@ import (
 	"hash"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/builtin"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -217,11 +218,7 @@ func (r Reading) entries(f found, data []byte, single bool) (text []byte, record
 	if text, err = r.decode(f.path, data); err != nil {
 		return nil, nil, err
 	}
-	if single {
-		records, err = r.Records(f.path, text)
-	} else {
-		records, err = reader{Reading: r, among: true}.records(f.path, text)
-	}
+	records, err = reader{Reading: r, among: !single}.records(f.path, text)
 	prose, unknown := ErrProse{}, errFields{}
 	switch {
 	case err == nil:
@@ -278,12 +275,7 @@ func (r Reading) decode(path string, data []byte) ([]byte, error) {
 // JSON reports whether some of the text is in JSON or a table, so that each of its records is an
 // example.
 func (s Source) JSON() bool {
-	for _, p := range s.Parts {
-		if p.JSON() {
-			return true
-		}
-	}
-	return s.Records != nil
+	return s.Records != nil || slices.ContainsFunc(s.Parts, Source.JSON)
 }
 
 // ForRun splits a job's text into windows, and returns the split with the texts it was made from.

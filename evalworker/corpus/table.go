@@ -27,7 +27,6 @@ const headRows = 10
 
 // table reads a table row by row.
 type table struct {
-	name    string
 	text    []byte
 	comma   rune
 	spaced  bool     // people type "a, b"; the blank is no part of the cell
@@ -82,7 +81,7 @@ func (r reader) newTable(name string, text []byte) (*table, error) {
 	var best *table
 	var unknown []string
 	for _, comma := range separators {
-		t := &table{name: name, text: text, comma: comma}
+		t := &table{text: text, comma: comma}
 		t.read(0)
 		for range headRows {
 			cells, _, err := t.next()

@@ -3,6 +3,7 @@ package corpus
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 )
 
 // Windows are pieces of a text that all have the same length L in tokens, with their numbers:
@@ -61,10 +62,13 @@ func (w Windows) Pick(indices []int) Windows {
 }
 
 // HeldOut returns the windows that are held out: every fourth of the text, see [Divide].
-func (w Windows) HeldOut() Windows {
+func (w Windows) HeldOut() Windows { return w.ofFour(3) }
+
+// ofFour returns the windows that have the given places, from 0, among every four of the text.
+func (w Windows) ofFour(places ...int) Windows {
 	var list []int
 	for i, number := range w.Numbers {
-		if number%4 == 3 {
+		if slices.Contains(places, number%4) {
 			list = append(list, i)
 		}
 	}
@@ -136,20 +140,5 @@ func Divide(name string, all Windows, seqLen int) (Split, error) {
 		return Split{}, fmt.Errorf("text %s gives %d windows (%d tokens) of --seq-len %d; calibration, search and held-out text need %d windows (%d tokens): give a longer text or a smaller --seq-len",
 			name, all.Len(), all.Len()*seqLen, seqLen, want, want*seqLen)
 	}
-	var s Split
-	for i, number := range all.Numbers {
-		part := &s.Calibration
-		switch number % 4 {
-		case 2:
-			part = &s.Search
-		case 3:
-			part = &s.HeldOut
-		}
-		part.Numbers = append(part.Numbers, number)
-		part.Tokens = append(part.Tokens, all.Tokens[i])
-		if all.Of != nil {
-			part.Of = append(part.Of, all.Of[i])
-		}
-	}
-	return s, nil
+	return Split{Calibration: all.ofFour(0, 1), Search: all.ofFour(2), HeldOut: all.HeldOut()}, nil
 }

@@ -207,11 +207,7 @@ func repeats(tokens []int32) bool {
 	}
 	last := tokens[len(tokens)-loopTokens:]
 	for period := 1; period <= loopTokens/3; period++ {
-		same := period
-		for same < len(last) && last[same] == last[same-period] {
-			same++
-		}
-		if same == len(last) {
+		if slices.Equal(last[period:], last[:loopTokens-period]) {
 			return true
 		}
 	}

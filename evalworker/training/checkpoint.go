@@ -132,7 +132,7 @@ func (t *training) restore() (*sparseft.Trainer, checkpointHeader, error) {
 		return trainer, kept, jobs.OptionError(err)
 	}
 	if err != nil {
-		return nil, kept, fmt.Errorf("%w", err)
+		return nil, kept, err
 	}
 	head, state, ok := bytes.Cut(data, []byte("\n"))
 	if !ok || json.Unmarshal(head, &kept) != nil {

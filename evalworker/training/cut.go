@@ -54,16 +54,13 @@ type widened struct {
 
 // Rows implements [sparseft.Gradient].
 func (w widened) Rows(dst []float32, from, to int) {
-	clear(dst[:(to-from)*w.cols])
 	if w.columns {
-		n := len(w.index)
-		part := make([]float32, (to-from)*n)
+		part := make([]float32, (to-from)*len(w.index))
 		w.part.Rows(part, from, to)
-		for i := range to - from {
-			w.scatter(dst[i*w.cols:][:w.cols], part[i*n:][:n])
-		}
+		w.spread(dst, part, to-from, w.cols)
 		return
 	}
+	clear(dst[:(to-from)*w.cols])
 	first, _ := slices.BinarySearch(w.index, from)
 	last, _ := slices.BinarySearch(w.index, to)
 	if first == last {
@@ -73,20 +70,6 @@ func (w widened) Rows(dst []float32, from, to int) {
 	w.part.Rows(part, first, last)
 	for i, row := range w.index[first:last] {
 		copy(dst[(row-from)*w.cols:], part[i*w.cols:][:w.cols])
-	}
-}
-
-// scatter puts the elements of a row of the part in their places.
-func (w widened) scatter(dst, part []float32) {
-	for i, at := range w.index {
-		dst[at] = part[i]
-	}
-}
-
-// gather is the inverse of scatter.
-func (w widened) gather(dst, whole []float32) {
-	for i, at := range w.index {
-		dst[i] = whole[at]
 	}
 }
 
@@ -139,7 +122,9 @@ func (w widened) Right(dst, v []float32, k int) {
 func (w widened) narrow(whole []float32, k, n int) []float32 {
 	out := make([]float32, k*len(w.index))
 	for i := range k {
-		w.gather(out[i*len(w.index):], whole[i*n:][:n])
+		for j, at := range w.index {
+			out[i*len(w.index)+j] = whole[i*n+at]
+		}
 	}
 	return out
 }
@@ -148,7 +133,9 @@ func (w widened) narrow(whole []float32, k, n int) []float32 {
 func (w widened) spread(dst, part []float32, k, n int) {
 	clear(dst[:k*n])
 	for i := range k {
-		w.scatter(dst[i*n:][:n], part[i*len(w.index):])
+		for j, at := range w.index {
+			dst[i*n+at] = part[i*len(w.index)+j]
+		}
 	}
 }
 

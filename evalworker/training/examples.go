@@ -64,21 +64,17 @@ func (e *examples) addText(tokens []int32, begin int32, seqLen int) {
 
 // split holds out every fourth example.
 func (e examples) split() (train, heldOut examples) {
-	train.skipped = e.skipped
-	for i, tokens := range e.tokens {
-		to := &train
+	var kept, held []int
+	for i := range e.tokens {
 		if i%4 == 3 {
-			to = &heldOut
-		}
-		to.tokens = append(to.tokens, tokens)
-		if e.counted != nil {
-			to.counted = append(to.counted, e.counted[i])
-		}
-		if e.cut != nil {
-			to.cut = append(to.cut, e.cut[i])
+			held = append(held, i)
+		} else {
+			kept = append(kept, i)
 		}
 	}
-	return train, heldOut
+	train = e.pick(kept)
+	train.skipped = e.skipped
+	return train, e.pick(held)
 }
 
 // pick returns the examples with the given indices.
@@ -88,6 +84,9 @@ func (e examples) pick(numbers []int) examples {
 		p.tokens = append(p.tokens, e.tokens[i])
 		if e.counted != nil {
 			p.counted = append(p.counted, e.counted[i])
+		}
+		if e.cut != nil {
+			p.cut = append(p.cut, e.cut[i])
 		}
 	}
 	return p

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"path/filepath"
@@ -214,8 +213,8 @@ func Finish(ctx context.Context, pool *evaluator.Pool, in payload.FinishFinetune
 		Delta: filepath.Join(in.Folder, DeltaFile), DeltaBytes: delta.Bytes(), Bytes: p.Bytes, Trainable: trainer.Trainable(), Steps: delta.Steps,
 		Tokens: kept.Tokens, Seconds: kept.Seconds, Loss: trainer.Loss(), Before: p.Before,
 	}
-	if err := durable.WriteFrom(out.Delta, func(w io.Writer) error { return delta.Write(w) }); err != nil {
-		return out, fmt.Errorf("%w", err)
+	if err := durable.WriteFrom(out.Delta, delta.Write); err != nil {
+		return out, err
 	}
 	if out.PEFT, err = t.peft(delta); err != nil {
 		return out, err

@@ -22,17 +22,16 @@ func records(s corpus.Source) (all []corpus.Record, err error) {
 		}
 		return all, nil
 	}
-	if s.Records == nil && s.Reading >= corpus.AsText { // a text among files of JSON
+	if s.Records != nil {
+		return s.Records, nil
+	}
+	if s.Reading >= corpus.AsText { // a text among files of JSON
 		return []corpus.Record{{Place: s.Name, Text: string(s.Data)}}, nil
 	}
-	if s.Records == nil {
-		all, err = s.Reading.Records(s.Name, s.Data)
-		if err != nil {
-			return nil, fault.Job("--text: %w", err)
-		}
-		return all, nil
+	if all, err = s.Reading.Records(s.Name, s.Data); err != nil {
+		return nil, fault.Job("--text: %w", err)
 	}
-	return s.Records, nil
+	return all, nil
 }
 
 // ReadAnswers returns the instructions in a file of JSON as a training sees them: each in the

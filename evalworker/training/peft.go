@@ -1,7 +1,6 @@
 package training
 
 import (
-	"fmt"
 	"path/filepath"
 
 	"github.com/paretopress/paretopress/internal/durable"
@@ -17,10 +16,7 @@ const (
 // WritePEFT writes the two files of an adapter into a folder.
 func WritePEFT(dir string, p *sparseft.PEFT) error {
 	if err := durable.WriteFrom(filepath.Join(dir, PEFTWeightsFile), p.WriteWeights); err != nil {
-		return fmt.Errorf("%w", err)
+		return err
 	}
-	if err := durable.Write(filepath.Join(dir, PEFTConfigFile), p.Config); err != nil {
-		return fmt.Errorf("%w", err)
-	}
-	return nil
+	return durable.Write(filepath.Join(dir, PEFTConfigFile), p.Config)
 }

@@ -166,7 +166,7 @@ func (t *training) examples(n int) examples {
 func (t *training) gradient(ctx context.Context, e examples, candidate model.Variant, targeted func(module string) bool, add func(module string, g sparseft.Gradient) error) (value evaluator.LossValue, err error) {
 	var teacher evaluator.Teacher
 	if t.job.Objective == jobs.ObjectiveKL {
-		if teacher, err = t.teacher(ctx, e); err != nil {
+		if teacher, err = t.slot.Teacher(ctx, e.tokens, func() {}); err != nil {
 			return value, err
 		}
 	}

@@ -126,11 +126,9 @@ func (t *training) load(b *bank.Bank) (err error) {
 			return err
 		}
 	}
-	made, err := t.slot.Variants([]level.Assignment{t.levels}, b)
-	if err != nil {
+	if t.base, err = t.slot.Variant(t.levels, b); err != nil {
 		return err
 	}
-	t.base = made[0]
 	if err := t.read(); err != nil {
 		return err
 	}
@@ -282,9 +280,4 @@ func (t *training) workingWeights(trainer *sparseft.Trainer) ([][]float32, model
 // loss returns the loss of some examples. teacher may be nil.
 func (t *training) loss(e examples, teacher evaluator.Teacher) evaluator.Loss {
 	return evaluator.Loss{Teacher: teacher, Temperature: t.job.Temperature, Counted: e.counted, Predictions: 1}
-}
-
-// teacher returns the dense model's predictions for some examples.
-func (t *training) teacher(ctx context.Context, e examples) (evaluator.Teacher, error) {
-	return t.slot.Teacher(ctx, e.tokens, func() {})
 }
