@@ -80,18 +80,16 @@ const AnyLlama = llama.Name + " of the workers"
 // anySlot is [Host.Slot] for such a run. The machine with the folder scores nothing, and can
 // do what it does with the engine.
 func (h *Host) anySlot(ctx context.Context, r *rundir.Run) (*evaluator.Slot, error) {
+	key := ModelKey(r)
+	key.Evaluator = llama.Name
 	if h.Peers == nil || !h.Peers.IsCopy(r.Folder) {
 		s, err := h.Acquire(ctx, ModelKey(r))
 		if err != nil || !s.Config().Listed() || s.Computes() != "" {
 			return s, err
 		}
 		h.Pool.Release(s) // the engine would calibrate experts in another way than the workers do
-		key := ModelKey(r)
-		key.Evaluator = llama.Name
 		return h.Pool.Acquire(ctx, key)
 	}
-	key := ModelKey(r)
-	key.Evaluator = llama.Name
 	s, err := h.Pool.Acquire(ctx, key)
 	if err != nil {
 		return nil, err

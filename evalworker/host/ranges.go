@@ -75,16 +75,11 @@ func (h *Host) BlocksLacking(r *rundir.Run, need map[string][]level.Level, c mod
 	if err != nil {
 		return nil, err
 	}
-	lacks := map[int]bool{}
+	var blocks []int // the one after the last stands for the head
 	for _, m := range c.Matrices() {
-		for _, l := range need[m.Name] {
-			lacks[m.Block] = lacks[m.Block] || !b.Has(m.Name, l.String())
-		}
-	}
-	var blocks []int
-	for i := range c.Layers + 1 { // the last one stands for the head
-		if lacks[i] {
-			blocks = append(blocks, i)
+		lacks := func(l level.Level) bool { return !b.Has(m.Name, l.String()) }
+		if m.Block >= 0 && m.Block <= c.Layers && !slices.Contains(blocks, m.Block) && slices.ContainsFunc(need[m.Name], lacks) {
+			blocks = append(blocks, m.Block)
 		}
 	}
 	if blocks, err = r.WithoutPeaks(b, c, blocks); err != nil {

@@ -52,19 +52,20 @@ type Searched struct {
 
 // Search is [CheckOn] with the target too, so that a forecast need not build the space again.
 func Search(ck *model.Checkpoint, job jobs.Run) (out Searched, err error) {
-	if c := ck.Config(); c.Listed() && job.Runtime().Format == "hf" {
+	c := ck.Config()
+	if c.Listed() && job.Runtime().Format == "hf" {
 		return out, fault.Job("--deployable %s: %s is written as GGUF or for MLX only", job.Deployable, c.Family())
 	}
-	if c := ck.Config(); c.Listed() && job.Space == jobs.SpaceDrop {
+	if c.Listed() && job.Space == jobs.SpaceDrop {
 		return out, fault.Job("--space %s: no blocks can be left out of %s", job.Space, c.Family())
 	}
-	if job.Heal != "" && ck.Config().Listed() && evaluator.InEngine(ck.Config()) {
-		return out, fault.Job("--heal: %s cannot be fine-tuned", ck.Config().Family())
-	}
-	if job.Heal != "" && (!evaluator.InEngine(ck.Config()) || job.Evaluator == jobs.EvaluatorLlama) {
-		return out, fault.Job("--heal: fine-tuning needs gradients, which llama.cpp does not give")
-	}
 	if job.Heal != "" {
+		if c.Listed() && evaluator.InEngine(c) {
+			return out, fault.Job("--heal: %s cannot be fine-tuned", c.Family())
+		}
+		if !evaluator.InEngine(c) || job.Evaluator == jobs.EvaluatorLlama {
+			return out, fault.Job("--heal: fine-tuning needs gradients, which llama.cpp does not give")
+		}
 		if err := training.Validate(job.Healing("", "")); err != nil {
 			return out, healingError(err)
 		}
@@ -101,7 +102,7 @@ func Search(ck *model.Checkpoint, job jobs.Run) (out Searched, err error) {
 	}
 	r.Prepared = rundir.Prepared{SeqLen: job.SeqLen, Search: split.Search.Numbers}
 	if err = r.CheckSearch(); err == nil {
-		err = checkSpeed(r, ck.Config())
+		err = checkSpeed(r, c)
 	}
 	if out = (Searched{Space: s, Target: target}); err == nil {
 		out.Plan, err = r.Plan()

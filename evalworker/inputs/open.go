@@ -11,7 +11,6 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/rundir"
-	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -76,33 +75,21 @@ func Open(ctx context.Context, h *host.Host, folder string, report payload.Repor
 	}
 	o.Imatrix = o.Files[jobdir.Imatrix]
 	report(payload.Progress{Total: 1, Unit: "files", Note: "reading text"})
-	reading, err := readingOf(folder)
-	if err != nil {
-		return o, err
+	reading := corpus.Latest
+	if before != nil { // a run reads its texts in the way in which it began
+		reading = before.Reading
 	}
 	o.Split, o.Text, o.HeldOut, err = reading.ForRun(o.Slot.Checkpoint, job)
-	if errors.Is(err, fs.ErrNotExist) && o.recall(folder) == nil {
+	if errors.Is(err, fs.ErrNotExist) && before != nil && o.recall(folder, *before) == nil {
 		err = nil
 	}
 	return o, err
 }
 
-// readingOf returns the way in which the run in a folder reads its texts: that in which it began.
-func readingOf(folder string) (corpus.Reading, error) {
-	before, err := rundir.ReadPrepared(folder)
-	if before == nil {
-		return corpus.Latest, err
-	}
-	return before.Reading, err
-}
-
 // recall takes the windows of the text from the folder of a run that has begun, which needs the
 // text no more: it may have been deleted since.
-func (o *Opened) recall(folder string) (err error) {
-	r := &rundir.Run{Folder: folder, Job: o.Job}
-	if err = durable.ReadJSON(filepath.Join(folder, jobdir.Prepared), &r.Prepared); err != nil {
-		return err
-	}
+func (o *Opened) recall(folder string, before rundir.Prepared) (err error) {
+	r := &rundir.Run{Folder: folder, Job: o.Job, Prepared: before}
 	for name, part := range map[string]*corpus.Windows{rundir.PartCalibration: &o.Split.Calibration, rundir.PartSearch: &o.Split.Search, rundir.PartHeldOut: &o.Split.HeldOut} {
 		if *part, err = r.Windows(name); err != nil {
 			return err

@@ -56,10 +56,7 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 		}
 		edition := level.LatestEdition
 		if before != nil {
-			edition = before.Edition()
-		}
-		if before != nil {
-			p.Experts = before.Experts
+			edition, p.Experts = before.Edition(), before.Experts
 		} else if ck.Config().Experts.Count > 0 {
 			p.Experts = builder.ExpertsVersion
 		}

@@ -33,7 +33,8 @@ type Sampler struct {
 	run      *rundir.Run
 	bank     *bank.Bank // of whole levels, which serve as well: their rows have the same bits
 	samples  *bank.Bank
-	text     [][]int32
+	texts    []Text
+	text     [][]int32 // the windows of all texts
 	pricings map[string]pricing
 	squares  map[string][][]float64 // of inputs, from an importance file; see [inputs.parseImatrix]
 }
@@ -44,7 +45,7 @@ func NewSampler(h *host.Host, r *rundir.Run) (*Sampler, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Sampler{run: r, bank: b, pricings: pricings(r)}
+	s := &Sampler{run: r, bank: b, texts: texts, pricings: pricings(r)}
 	for _, text := range texts {
 		s.text = append(s.text, text.Tokens...)
 	}
@@ -99,10 +100,6 @@ func MissingSamples(h *host.Host, r *rundir.Run, c model.Config) ([][2]int, erro
 	if !r.Prepared.OnDemand() {
 		return nil, nil
 	}
-	_, texts, err := Texts(h, r)
-	if err != nil {
-		return nil, err
-	}
 	s, err := NewSampler(h, r)
 	if err != nil {
 		return nil, err
@@ -112,30 +109,30 @@ func MissingSamples(h *host.Host, r *rundir.Run, c model.Config) ([][2]int, erro
 		if s.pricings[m.Name].base.Dense() || slices.Contains(blocks, r.BlockOf(m.Name)) {
 			continue
 		}
-		if !methodOf(r).gradients {
-			known, err := s.bank.Costs(errorsText, m.Name)
-			if err != nil {
-				return nil, err
-			}
-			if len(known) == 0 {
-				blocks = append(blocks, r.BlockOf(m.Name))
-			}
-			continue
-		}
-		lacks := s.Lacks(m.Name)
-		for _, text := range texts {
-			priced, err := s.bank.Costs(text.Digest, m.Name)
-			if err != nil {
-				return nil, err
-			}
-			if slices.ContainsFunc(lacks, func(l level.Level) bool { _, ok := priced[l.String()]; return !ok }) {
-				blocks = append(blocks, r.BlockOf(m.Name))
-				break
-			}
+		if lacks, err := s.unpriced(m.Name); err != nil {
+			return nil, err
+		} else if lacks {
+			blocks = append(blocks, r.BlockOf(m.Name))
 		}
 	}
 	blocks, err = r.WithoutPeaks(s.bank, c, blocks) // in order: tied embeddings belong to the last block
 	return host.Ranges(blocks, h.Workers(r)), err
+}
+
+// unpriced reports whether a module has prices to be measured for which samples must be built.
+func (s *Sampler) unpriced(module string) (bool, error) {
+	if !methodOf(s.run).gradients {
+		known, err := s.bank.Costs(errorsText, module)
+		return len(known) == 0, err
+	}
+	lacks := s.Lacks(module)
+	for _, text := range s.texts {
+		priced, err := s.bank.Costs(text.Digest, module)
+		if err != nil || slices.ContainsFunc(lacks, func(l level.Level) bool { _, ok := priced[l.String()]; return !ok }) {
+			return true, err
+		}
+	}
+	return false, nil
 }
 
 // BuildSamples builds the samples that the bank lacks for modules in the blocks [from,to), given

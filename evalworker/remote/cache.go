@@ -33,7 +33,7 @@ func touch(dir string) {
 }
 
 // trimCache keeps the cache within its limit, if no other process uses it at this moment. The
-// caller holds the mutex of w.remote.
+// caller holds the mutex of its config.
 func (l *Link) trimCache() error {
 	m := l.config
 	if time.Since(m.trimmed) < trimEvery {

@@ -92,6 +92,15 @@ func (m *Config) fetch(ctx context.Context, digest, path string) error {
 	return nil
 }
 
+// fetchInto copies an object to a name, with slashes, below a folder. The name comes from another
+// machine and must not lead out of the folder; of says in that error what has it.
+func (m *Config) fetchInto(ctx context.Context, digest, folder, name, of string) error {
+	if !filepath.IsLocal(filepath.FromSlash(name)) {
+		return fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s has a file %q", of, name))
+	}
+	return m.fetch(ctx, digest, filepath.Join(folder, filepath.FromSlash(name)))
+}
+
 // readParcel reads an object that another machine has described a folder in.
 func (l *Link) readParcel(ctx context.Context, digest string, into any) error {
 	if l.config == nil {

@@ -165,10 +165,7 @@ func (m *Config) takeInput(ctx context.Context, in input) (string, error) {
 		}
 		dir := filepath.Join(m.Cache, cachedInputs, durable.Digest(durable.EncodeJSON(p))[:16])
 		for name, digest := range p.Files {
-			if !filepath.IsLocal(filepath.FromSlash(name)) {
-				return "", fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: an input has a file %q", name))
-			}
-			if err := m.fetch(ctx, digest, filepath.Join(dir, filepath.FromSlash(name))); err != nil {
+			if err := m.fetchInto(ctx, digest, dir, name, "an input"); err != nil {
 				return "", err
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -68,10 +69,7 @@ func (l *Link) Seat() (name string, leave func()) {
 // Announce says what this process can do for runs with a store.
 func (l *Link) Announce(name string) error {
 	a := announcement{payload.Machine{Host: machine.Name(), Slots: l.host.Options.Slots, Threads: l.host.Options.Threads, Card: l.config.Card, Speed: float64(l.rate.Load())}, time.Now().UnixNano()}
-	for by := range l.host.Options.Evaluators {
-		a.Evaluators = append(a.Evaluators, by)
-	}
-	slices.Sort(a.Evaluators)
+	a.Evaluators = slices.Sorted(maps.Keys(l.host.Options.Evaluators))
 	return l.config.Store.Replace(l.open, machinesPrefix+name, durable.EncodeJSON(a))
 }
 

@@ -116,10 +116,7 @@ func (l *Link) Visit(ctx context.Context, folder, digest string) (string, error)
 		if name == jobdir.RunJob {
 			continue
 		}
-		if !filepath.IsLocal(filepath.FromSlash(name)) {
-			return "", fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: parcel %.12s has a file %q", digest, name))
-		}
-		if err := l.config.fetch(ctx, want, filepath.Join(copied, filepath.FromSlash(name))); err != nil {
+		if err := l.config.fetchInto(ctx, want, copied, name, fmt.Sprintf("parcel %.12s", digest)); err != nil {
 			return "", err
 		}
 	}

@@ -277,10 +277,7 @@ func (l *Link) CollectTraining(ctx context.Context, in payload.CollectTrainingIn
 		if name == training.ResultFile { // the last, since it says that the others are there
 			continue
 		}
-		if !filepath.IsLocal(filepath.FromSlash(name)) {
-			return out, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: training %.12s has a file %q", in.Shared, name))
-		}
-		if err := l.config.fetch(ctx, digest, filepath.Join(in.Folder, filepath.FromSlash(name))); err != nil {
+		if err := l.config.fetchInto(ctx, digest, in.Folder, name, fmt.Sprintf("training %.12s", in.Shared)); err != nil {
 			return out, err
 		}
 	}

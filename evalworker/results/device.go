@@ -32,12 +32,9 @@ func speedCost(r *rundir.Run, file front.File) (float64, error) {
 	if bytes, err := search.ParseSize(file.Size); err == nil && job.Target.Kind == "" {
 		job.Target = search.Target{Kind: search.TargetSize, Value: float64(bytes)}
 	}
-	price := func(limit int64) (sum float64, err error) {
+	price := func(limit int64) (float64, error) {
 		c, err := r.Space.CheapestWithin(job.Target, costs, search.Pace{Times: job.Pace.Times, Limit: limit})
-		for u, l := range c {
-			sum += costs[u][l]
-		}
-		return sum, err
+		return r.Price(c), err
 	}
 	best, err := price(0)
 	if err != nil || best <= 0 {

@@ -314,7 +314,8 @@ func dependencies(r *rundir.Run) [][2]string {
 	return append(list, [2]string{"numerics", p.Numerics})
 }
 
-// starts describes these commands, the one for the context of the job first.
+// starts describes the commands that start the file of a run within its memory, the one for the
+// context of the job first.
 func starts(f front.Front) (list []report.Start) {
 	best, ok := f.Best()
 	if !ok || f.Start(jobs.Cache{}) == "" {

@@ -61,7 +61,7 @@ func (p *reportBuilder) points() []front.Point {
 	return points
 }
 
-// Grade moves the mark of each answer to the point that is the best in its place, which can
+// markAnswers moves the mark of each answer to the point that is the best in its place, which can
 // be another one once all are measured on the same text: with a target, any that meets it;
 // otherwise one that is better than the answer in some objective and worse in none. The mean
 // decides, as in [reportBuilder.better]. It puts the answers first and returns their number.

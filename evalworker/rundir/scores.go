@@ -1,7 +1,6 @@
 package rundir
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -67,15 +66,10 @@ func (r *Run) Phenotype(c search.Candidate) string {
 // ReadScore returns the score with the given digest. ok is false if it does not exist yet.
 func (r *Run) ReadScore(digest string) (s Score, ok bool, err error) {
 	name := filepath.Join(r.Folder, jobdir.Scores, digest+".json")
-	data, err := os.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
+	if err := durable.ReadJSON(name, &s); errors.Is(err, fs.ErrNotExist) {
 		return s, false, nil
-	}
-	if err != nil {
+	} else if err != nil {
 		return s, false, fmt.Errorf("evalworker: %w", err)
-	}
-	if err := json.Unmarshal(data, &s); err != nil {
-		return s, false, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s: %w", name, err))
 	}
 	if n := len(s.Windows); s.Digest != digest || s.Failed == "" && (n == 0 || !s.Has(n)) {
 		return s, false, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s is not the score that its name says", name))
