@@ -177,9 +177,11 @@ func TestFromAnotherModule(t *testing.T) {
 		require.NoError(t, err, "%s", out)
 		return string(out)
 	}
-	run("build", "-o", os.DevNull)
+	run("build", "-ldflags=-s -w", "-o", os.DevNull)
 	packages := run("list", "-deps")
 	require.Contains(t, packages, "go.temporal.io/sdk/client")
 	require.NotContains(t, packages, "go.temporal.io/server")
 	require.NotContains(t, packages, "cobra")
+	require.NotContains(t, packages, "aws-sdk")
+	require.NotContains(t, packages, "cloud.google.com/go/storage")
 }

@@ -30,7 +30,7 @@ func TestTrainingElsewhere(t *testing.T) {
 			require.NoError(t, os.CopyFS(alone, os.DirFS(folder)))
 			finetune(t, alone, 2)
 
-			s, err := store.Open(t.Context(), t.TempDir())
+			s, err := store.Open(t.Context(), t.TempDir(), nil)
 			require.NoError(t, err)
 			machine := func() *Workbench {
 				w := NewWorkbench(Options{Threads: 2})
@@ -88,7 +88,7 @@ func TestTrainingElsewhere(t *testing.T) {
 // TestTrainingOfAnotherVersion checks that a worker leaves a training alone that it would not
 // continue as the others do.
 func TestTrainingOfAnotherVersion(t *testing.T) {
-	s, err := store.Open(t.Context(), t.TempDir())
+	s, err := store.Open(t.Context(), t.TempDir(), nil)
 	require.NoError(t, err)
 	w := NewWorkbench(Options{})
 	defer func() { _ = w.Close() }()

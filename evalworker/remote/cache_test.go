@@ -32,7 +32,7 @@ func TestTrim(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "file"), make([]byte, 100), 0o644))
 		require.NoError(t, os.Chtimes(dir, time.Now().Add(-ago), time.Now().Add(-ago)))
 	}
-	s, err := store.Open(context.Background(), t.TempDir())
+	s, err := store.Open(context.Background(), t.TempDir(), nil)
 	require.NoError(t, err)
 	w.Connect(&Config{Store: s, Cache: cache, Limit: 300 + header})
 	require.NoError(t, w.trimCache())

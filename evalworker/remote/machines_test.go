@@ -15,7 +15,7 @@ import (
 
 // TestFairShare checks that a worker takes as much of a batch as its speed allows.
 func TestFairShare(t *testing.T) {
-	s, err := store.Open(t.Context(), t.TempDir())
+	s, err := store.Open(t.Context(), t.TempDir(), nil)
 	require.NoError(t, err)
 	w := NewLink(host.New(evaluator.Options{}))
 	defer w.Close()

@@ -20,7 +20,7 @@ import (
 
 // linkTo returns the link of a new machine to the store in a folder.
 func linkTo(t *testing.T, dir string) *Link {
-	s, err := store.Open(t.Context(), dir)
+	s, err := store.Open(t.Context(), dir, nil)
 	require.NoError(t, err)
 	l := &Link{config: &Config{Store: s, Cache: t.TempDir()}, close: func() {}}
 	t.Cleanup(l.Close)

@@ -21,6 +21,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/devserver"
 	"github.com/paretopress/paretopress/internal/store"
+	"github.com/paretopress/paretopress/internal/store/cloud"
 	"github.com/paretopress/paretopress/internal/store/storetest"
 )
 
@@ -135,7 +136,7 @@ func TestSecrets(t *testing.T) {
 		}))
 	}
 	require.Greater(t, files, 20)
-	shared, err := store.Open(t.Context(), here["PARETOPRESS_STORE"])
+	shared, err := store.Open(t.Context(), here["PARETOPRESS_STORE"], cloud.Dial)
 	require.NoError(t, err)
 	defer func() { _ = shared.Close() }()
 	names, err := shared.List(t.Context(), "objects/")

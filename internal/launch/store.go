@@ -22,6 +22,7 @@ import (
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/store"
+	"github.com/paretopress/paretopress/internal/store/cloud"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -52,7 +53,7 @@ func (ln *Launcher) OpenStore(ctx context.Context, folder string) error {
 	}
 	bounded, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	opened, err := store.Open(bounded, ln.Store)
+	opened, err := store.Open(bounded, ln.Store, cloud.Dial)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()

@@ -2,7 +2,7 @@
 // or in a folder that the machines share. What an artefact means belongs in the packages that write
 // it.
 //
-//	s, err := store.Open(ctx, "s3://bucket/folder")
+//	s, err := store.Open(ctx, "s3://bucket/folder", cloud.Dial)
 //	digest, err := s.Add(ctx, data)        // named by its SHA-256
 //	data, err := s.Object(ctx, digest)     // verified
 //	err = s.Put(ctx, "scores/"+key, data)  // named by the digest of what it was made from
@@ -79,8 +79,8 @@ const aboutName = "paretopress.json"
 // Parameters of an s3 URL name other services than Amazon's:
 // ?endpoint=https://HOST&use_path_style=true &region=R. Credentials come from the environment and
 // the files of the services' own tools, never from ref. The first to open a store marks it with a
-// random id.
-func Open(ctx context.Context, ref string) (*Store, error) {
+// random id. For a folder, dial may be nil.
+func Open(ctx context.Context, ref string, dial Dialer) (*Store, error) {
 	s := &Store{name: ref}
 	var err error
 	if !strings.Contains(ref, "://") {
@@ -89,7 +89,7 @@ func Open(ctx context.Context, ref string) (*Store, error) {
 		}
 		s.bucket, err = openFolder(s.dir)
 	} else {
-		s.bucket, s.name, err = openURL(ctx, ref)
+		s.bucket, s.name, err = openURL(ctx, ref, dial)
 	}
 	if err != nil {
 		return nil, err

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/store/cloud"
 	"github.com/paretopress/paretopress/internal/store/storetest"
 )
 
@@ -30,7 +31,7 @@ func TestStore(t *testing.T) {
 	for name, ref := range map[string]string{"folder": filepath.Join(t.TempDir(), "new"), "bucket": bucket(t, nil)} {
 		t.Run(name, func(t *testing.T) {
 			ctx := context.Background()
-			s, err := Open(ctx, ref)
+			s, err := Open(ctx, ref, cloud.Dial)
 			require.NoError(t, err)
 			defer func() { _ = s.Close() }()
 
@@ -63,7 +64,7 @@ func TestStore(t *testing.T) {
 			require.ErrorIs(t, err, fault.ErrDamaged)
 			require.ErrorIs(t, s.Fetch(ctx, digest, filepath.Join(t.TempDir(), "copy")), fault.ErrDamaged)
 
-			again, err := Open(ctx, ref)
+			again, err := Open(ctx, ref, cloud.Dial)
 			require.NoError(t, err)
 			defer func() { _ = again.Close() }()
 			require.Equal(t, s.ID(), again.ID())
@@ -74,7 +75,7 @@ func TestStore(t *testing.T) {
 			require.NoError(t, again.Renew(ctx))
 			require.True(t, s.Emptied(ctx))
 			require.NoError(t, s.Renew(ctx), "another was faster")
-			renewed, err := Open(ctx, ref)
+			renewed, err := Open(ctx, ref, cloud.Dial)
 			require.NoError(t, err)
 			defer func() { _ = renewed.Close() }()
 			require.Equal(t, s.ID(), renewed.ID())
@@ -83,12 +84,12 @@ func TestStore(t *testing.T) {
 			require.NoError(t, s.Remove(ctx, aboutName))
 			require.True(t, renewed.Emptied(ctx))
 			require.NoError(t, renewed.Renew(ctx))
-			back, err := Open(ctx, ref)
+			back, err := Open(ctx, ref, cloud.Dial)
 			require.NoError(t, err)
 			defer func() { _ = back.Close() }()
 			require.Equal(t, s.ID(), back.ID())
 			require.NoError(t, s.Remove(ctx, aboutName))
-			fresh, err := Open(ctx, ref)
+			fresh, err := Open(ctx, ref, cloud.Dial)
 			require.NoError(t, err)
 			defer func() { _ = fresh.Close() }()
 			require.True(t, s.Emptied(ctx))
@@ -105,7 +106,7 @@ func TestOpenedAtOnce(t *testing.T) {
 			var all errgroup.Group
 			for i := range ids {
 				all.Go(func() error {
-					s, err := Open(t.Context(), ref)
+					s, err := Open(t.Context(), ref, cloud.Dial)
 					if err != nil {
 						return err
 					}
@@ -133,7 +134,7 @@ func TestWithoutConditions(t *testing.T) {
 			h.ServeHTTP(w, r)
 		})
 	})
-	s, err := Open(t.Context(), ref)
+	s, err := Open(t.Context(), ref, cloud.Dial)
 	require.NoError(t, err)
 	require.NoError(t, s.Close())
 }
@@ -152,7 +153,7 @@ func TestRequestIDs(t *testing.T) {
 			h.ServeHTTP(w, r)
 		})
 	})
-	s, err := Open(t.Context(), ref)
+	s, err := Open(t.Context(), ref, cloud.Dial)
 	require.NoError(t, err)
 	defer func() { _ = s.Close() }()
 	require.NoError(t, s.Put(t.Context(), "a", []byte("theirs")))
@@ -189,7 +190,7 @@ func TestWithoutChecksums(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { _ = os.Stderr.Close() }()
 
-	s, err := Open(t.Context(), ref)
+	s, err := Open(t.Context(), ref, cloud.Dial)
 	require.NoError(t, err)
 	require.NoError(t, s.Put(t.Context(), "a", []byte("content")))
 	_, err = s.Get(t.Context(), "a")
@@ -219,7 +220,7 @@ func TestFaults(t *testing.T) {
 		})
 	})
 	ctx := context.Background()
-	s, err := Open(ctx, ref)
+	s, err := Open(ctx, ref, cloud.Dial)
 	require.NoError(t, err)
 	defer func() { _ = s.Close() }()
 	failing.Store(5)
@@ -235,14 +236,14 @@ func TestOpenErrors(t *testing.T) {
 	for name, bad := range map[string]string{
 		"scheme": "ftp://runs", "no bucket": "s3://", "credentials": "s3://key:secret@runs", "another bucket": "s3://other" + ref[len("s3://runs/below"):],
 	} {
-		_, err := Open(context.Background(), bad)
+		_, err := Open(context.Background(), bad, cloud.Dial)
 		require.Error(t, err, name)
 		require.True(t, errors.Is(err, fault.ErrJob) || errors.Is(err, ErrRefused), "%s: %v", name, err)
 		require.NotContains(t, err.Error(), "secret")
 	}
 	t.Setenv("AWS_ACCESS_KEY_ID", "")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
-	_, err := Open(context.Background(), ref)
+	_, err := Open(context.Background(), ref, cloud.Dial)
 	require.ErrorIs(t, err, ErrRefused)
 	require.ErrorContains(t, err, "AWS_ACCESS_KEY_ID")
 }
@@ -250,14 +251,14 @@ func TestOpenErrors(t *testing.T) {
 func TestLaterProtocol(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, aboutName), []byte(`{"id":"x","protocol":99}`), 0o644))
-	_, err := Open(context.Background(), dir)
+	_, err := Open(context.Background(), dir, cloud.Dial)
 	require.ErrorContains(t, err, "later version")
 }
 
 // TestDriveGone checks that nothing takes the place of a folder whose drive has gone.
 func TestDriveGone(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "drive")
-	s, err := Open(t.Context(), dir)
+	s, err := Open(t.Context(), dir, cloud.Dial)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -300,13 +301,13 @@ func TestOtherServices(t *testing.T) {
 			if ref == without {
 				t.Setenv("AWS_ENDPOINT_URL_S3", endpoint)
 			}
-			s, err := Open(t.Context(), ref)
+			s, err := Open(t.Context(), ref, cloud.Dial)
 			require.NoError(t, err)
 			defer func() { _ = s.Close() }()
 			require.NoError(t, s.Put(t.Context(), "large in "+name, large))
 		})
 	}
-	_, err := Open(t.Context(), "s3://runs")
+	_, err := Open(t.Context(), "s3://runs", cloud.Dial)
 	require.ErrorIs(t, err, fault.ErrJob)
 	require.ErrorContains(t, err, "AWS_REGION")
 }
@@ -315,7 +316,7 @@ func TestOtherServices(t *testing.T) {
 // on its way there.
 func TestUnfinishedObjects(t *testing.T) {
 	dir := t.TempDir()
-	s, err := Open(t.Context(), dir)
+	s, err := Open(t.Context(), dir, cloud.Dial)
 	require.NoError(t, err)
 	defer func() { _ = s.Close() }()
 	require.NoError(t, s.Put(t.Context(), "costs/a", []byte("whole")))
