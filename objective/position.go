@@ -1,6 +1,10 @@
 package objective
 
-import "math"
+import (
+	"maps"
+	"math"
+	"slices"
+)
 
 // Positions counts the scored positions of a text by how near a model's prediction is to the dense
 // model's.
@@ -57,7 +61,7 @@ func (p *Positions) Summary() *PerToken {
 // quantile returns the middle of the bin that has the position at a share of all n.
 func (p *Positions) quantile(share float64, n int) float64 {
 	at := int(float64(share * float64(n)))
-	for bin := range uint16(1 << 15) {
+	for _, bin := range slices.Sorted(maps.Keys(p.KL)) {
 		if at -= p.KL[bin]; at < 0 {
 			if bin == 0 {
 				return 0
