@@ -169,9 +169,9 @@ func (ln *Launcher) Connect(ctx context.Context) (*Backend, error) {
 	return b, err
 }
 
-// withPort returns an address with the port of Temporal's servers, unless it has another. gRPC
+// WithPort returns an address with the port of Temporal's servers, unless it has another. gRPC
 // would take the HTTPS port.
-func withPort(address string) string {
+func WithPort(address string) string {
 	if _, _, err := net.SplitHostPort(address); err == nil || address == "" || strings.Contains(address, "/") {
 		return address
 	}
@@ -191,7 +191,7 @@ func (ln *Launcher) dial(ctx context.Context, o client.Options, ui string) (*Bac
 		if err != nil {
 			return nil, fault.Usage("Temporal configuration: %w", err)
 		}
-		o.HostPort = withPort(cmp.Or(ln.Address, o.HostPort))
+		o.HostPort = WithPort(cmp.Or(ln.Address, o.HostPort))
 		o.Namespace = cmp.Or(ln.Namespace, o.Namespace, client.DefaultNamespace)
 	}
 	keys, err := ln.Keys()

@@ -36,9 +36,9 @@ func endOf(job jobs.Run, front front.Front) string {
 	return payload.EndedBudget
 }
 
-// furtherSearch returns the flags that let the search of a run go on, which depend on what ended
+// FurtherSearch returns the flags that let the search of a run go on, which depend on what ended
 // it. ok is false if it has nothing left to find.
-func furtherSearch(job jobs.Run, front front.Front) (flags string, ok bool) {
+func FurtherSearch(job jobs.Run, front front.Front) (flags string, ok bool) {
 	switch endOf(job, front) {
 	case payload.EndedBudget:
 		return fmt.Sprintf(" --budget %d", 2*max(job.Budget, front.Tokens)), true
@@ -122,7 +122,7 @@ func (pr *Printer) printNext(p resolve.RunPlan, front front.Front) {
 	if n, err := results.LeftOut(p.Folder); err == nil && n > 0 {
 		pr.Printf("  paretopress report %s%s  # measures %d more baselines\n", p.ID, pr.Catalog.DataFlag(), n)
 	}
-	if more, ok := furtherSearch(p.Job, front); ok {
+	if more, ok := FurtherSearch(p.Job, front); ok {
 		pr.Printf("  paretopress run --resume --out %s%s%s\n", jobs.ShellWord(p.Folder), more, pr.Catalog.DataFlag())
 	}
 	pr.Printf("  paretopress server%s\n", pr.Catalog.DataFlag())

@@ -1,4 +1,4 @@
-package summary
+package cli
 
 import (
 	"testing"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/summary"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -24,7 +25,7 @@ func TestFurtherSearch(t *testing.T) {
 		"stopped":                   {jobs.Run{Budget: 1000}, payload.EndedStopped, "", true},
 		"no gain":                   {jobs.Run{Budget: 1000}, "further steps would not pay", "", false},
 	} {
-		got, ok := furtherSearch(c.job, front.Front{Ended: c.ended, Tokens: 900})
+		got, ok := summary.FurtherSearch(c.job, front.Front{Ended: c.ended, Tokens: 900})
 		if got != c.want || ok != c.ok {
 			t.Errorf("%s: advice %q, %v", name, got, ok)
 		}

@@ -1,4 +1,4 @@
-package launch
+package cli
 
 import (
 	"os"
@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/launch"
 	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/internal/ui"
 )
@@ -16,7 +17,7 @@ import (
 func TestTemporalFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "temporal.toml")
 	env := map[string]string{"TEMPORAL_CONFIG_FILE": file}
-	s := New(resolve.New(&catalog.Catalog{Console: &ui.Console{Getenv: func(name string) string { return env[name] }}}))
+	s := launch.New(resolve.New(&catalog.Catalog{Console: &ui.Console{Getenv: func(name string) string { return env[name] }}}))
 	for text, want := range map[string]bool{
 		"[profile.default]\naddress = \"example.test:7233\"\n": true,
 		"[profile.default]\nnamespace = \"mine\"\n":            false,
@@ -27,14 +28,16 @@ func TestTemporalFile(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 		require.Equal(t, want, s.Elsewhere(), text)
 	}
+	require.NoError(t, os.WriteFile(file, []byte("[profile.default]\naddress = \"example.test:7233\"\n"), 0o600))
+	t.Setenv("TEMPORAL_CONFIG_FILE", file)
 	env = nil
-	require.Equal(t, "", s.temporalFile(), "the environment of the process is not the launcher's")
+	require.False(t, s.Elsewhere(), "the environment of the process is not the launcher's")
 }
 
 // TestWithPort checks that an address without a port gets the one of Temporal's servers.
 func TestWithPort(t *testing.T) {
 	for address, want := range map[string]string{"box": "box:7233", "10.0.0.2": "10.0.0.2:7233", "::1": "[::1]:7233", "[::1]": "[::1]:7233", "box:80": "box:80", "dns:///box": "dns:///box", "": ""} {
-		if got := withPort(address); got != want {
+		if got := launch.WithPort(address); got != want {
 			t.Errorf("%q becomes %q, want %q", address, got, want)
 		}
 	}
