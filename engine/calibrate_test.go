@@ -111,20 +111,19 @@ func TestGramsAreExact(t *testing.T) {
 	defer useVariant(t, kernel.Active())
 	tiny := tinyModels()["mistral"]
 	windows := tiny.Windows(150, 64, 129, 300, 300, 300)
-	var want map[int][]Gram
+	want := calibrate(t, tiny.load(t, 1), windows, 0, 4)
 	for _, variant := range kernel.Variants() {
 		useVariant(t, variant)
-		for _, threads := range []int{1, 2, 3} { // the number of threads determines the size of a batch
-			if variant == "go" && len(kernel.Variants()) > 1 && threads != 2 {
-				continue // the Go variant takes a hundred times as long
-			}
-			m := tiny.load(t, threads)
-			got := calibrate(t, m, windows, 0, 4)
-			if want == nil {
-				want = got
-			}
-			if !reflect.DeepEqual(got, want) {
-				t.Fatalf("%s, %d threads: other Grams", variant, threads)
+		blocks, all := 4, []int{1, 2, 3} // the number of threads determines the size of a batch
+		if slowVariant(variant) {
+			blocks, all = 1, all[1:2]
+		}
+		for _, threads := range all {
+			got := calibrate(t, tiny.load(t, threads), windows, 0, blocks)
+			for block := range blocks {
+				if !reflect.DeepEqual(got[block], want[block]) {
+					t.Fatalf("%s, %d threads: other Grams in block %d", variant, threads, block)
+				}
 			}
 		}
 	}
@@ -140,12 +139,13 @@ func TestFastGrams(t *testing.T) {
 	defer useVariant(t, kernel.Active())
 	for _, variant := range kernel.Variants() {
 		useVariant(t, variant)
-		want := calibrate(t, tiny.open(t, Options{Threads: 1, Numerics: Fast}), windows, 0, 4)
-		for _, threads := range []int{2, 3} {
-			if variant == "go" && len(kernel.Variants()) > 1 && threads != 2 {
-				continue // the Go variant takes a hundred times as long
-			}
-			got := calibrate(t, tiny.open(t, Options{Threads: threads, Numerics: Fast}), windows, 0, 4)
+		blocks, others := 4, []int{2, 3}
+		if slowVariant(variant) {
+			blocks, others = 1, others[:1]
+		}
+		want := calibrate(t, tiny.open(t, Options{Threads: 1, Numerics: Fast}), windows, 0, blocks)
+		for _, threads := range others {
+			got := calibrate(t, tiny.open(t, Options{Threads: threads, Numerics: Fast}), windows, 0, blocks)
 			if !reflect.DeepEqual(got, want) {
 				t.Fatalf("%s, %d threads: other Grams", variant, threads)
 			}

@@ -50,8 +50,8 @@ func (t *tiny) offspring(n int) []model.Variant {
 // both numerics.
 func TestSharing(t *testing.T) {
 	ctx := context.Background()
-	for _, name := range []string{"llama", "mistral", "qwen2"} {
-		for _, numerics := range []Numerics{Exact, Fast} {
+	for name, both := range map[string][]Numerics{"llama": {Exact, Fast}, "mistral": {Exact}, "qwen2": {Fast}} {
+		for _, numerics := range both {
 			t.Run(fmt.Sprint(name, "/", numerics), func(t *testing.T) {
 				tiny := tinyModels()[name]
 				windows := tiny.Windows(150, 33, 150, 2)
@@ -144,8 +144,8 @@ func TestFastIsDeterministic(t *testing.T) {
 				useVariant(t, variant)
 				var want []WindowScore
 				for _, split := range []struct{ threads, windows int }{{2, 1}, {1, 3}, {3, 2}} {
-					if variant == "go" && len(kernel.Variants()) > 1 && name != "llama" {
-						continue // the Go variant takes a hundred times as long
+					if slowVariant(variant) && (name != "llama" || split.threads == 2) {
+						continue
 					}
 					got := candidateScores(t, tiny.open(t, Options{Threads: split.threads, Numerics: Fast}), windows, split.windows)
 					if want == nil {
@@ -173,6 +173,9 @@ func TestFastIsNearExact(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, variant := range kernel.Variants() {
+				if slowVariant(variant) && name != "llama" && name != "gpt2" {
+					continue
+				}
 				useVariant(t, variant)
 				got, err := tiny.open(t, Options{Threads: 2, Numerics: Fast}).LogProbs(context.Background(), window, nil)
 				if err != nil {

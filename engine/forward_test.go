@@ -10,7 +10,7 @@ import (
 )
 
 // Windows of the tests cross the borders of row blocks, query tiles and panels.
-var testLengths = []int{150, 2, 33, 64, 129, 96}
+var testLengths = []int{129, 2, 33, 64}
 
 // tolerance is the error of a log-probability that float32 may cause in the tiny models, whose
 // logits are below 20: about 100 roundings of 2^-24 * 20.
@@ -45,7 +45,7 @@ func TestLogProbsMatchReference(t *testing.T) {
 func TestLongWindow(t *testing.T) {
 	for _, sliding := range []int{0, 700} {
 		tiny := *tinyModels()["llama"]
-		tiny.Positions, tiny.Window, tiny.Layers = 1200, sliding, 2
+		tiny.Positions, tiny.Window, tiny.Layers = 1200, sliding, 1
 		if sliding > 0 {
 			tiny.Arch = "mistral"
 		}

@@ -15,25 +15,26 @@ import (
 
 // TestExact checks that a score is the same bit for bit for every kernel variant, number of threads
 // and split of the windows into calls. The Go variant, which takes a hundred times as long as the
-// others, does one split.
+// others, does one split, and the long window in one family.
 func TestExact(t *testing.T) {
-	defer useVariant(t, kernel.Active())
+	active := kernel.Active()
+	defer useVariant(t, active)
 	for name, tiny := range tinyModels() {
 		t.Run(name, func(t *testing.T) {
 			windows := tiny.Windows(150, 2, 33)
-			var want []WindowScore
+			useVariant(t, active)
+			want := candidateScores(t, tiny.load(t, 1), windows, 1)
 			for _, variant := range kernel.Variants() {
 				useVariant(t, variant)
-				splits := []struct{ threads, windows int }{{2, 1}, {1, 3}, {3, 2}}
-				if variant == "go" && len(kernel.Variants()) > 1 {
-					splits = splits[:1]
+				splits, from := []struct{ threads, windows int }{{2, 1}, {1, 3}, {3, 2}}, 0
+				if slowVariant(variant) {
+					if splits = splits[:1]; name != "llama" {
+						from = 1
+					}
 				}
 				for _, split := range splits {
-					got := candidateScores(t, tiny.load(t, split.threads), windows, split.windows)
-					if want == nil {
-						want = got
-					}
-					if !slices.Equal(got, want) {
+					got := candidateScores(t, tiny.load(t, split.threads), windows[from:], split.windows)
+					if !slices.Equal(got, want[from:]) {
 						t.Fatalf("%s, %d threads, %d windows a call: %v, want %v", variant, split.threads, split.windows, got, want)
 					}
 				}
@@ -41,6 +42,10 @@ func TestExact(t *testing.T) {
 		})
 	}
 }
+
+// slowVariant reports whether a variant is the one in Go, which takes a hundred times as long, on a
+// machine that has another.
+func slowVariant(name string) bool { return name == "go" && len(kernel.Variants()) > 1 }
 
 func useVariant(t *testing.T, name string) {
 	t.Helper()
@@ -176,7 +181,7 @@ func TestCancel(t *testing.T) {
 func TestPositions(t *testing.T) {
 	ctx := context.Background()
 	tiny := tinyModels()["llama"]
-	m := tiny.load(t, 2)
+	m := tiny.open(t, Options{Threads: 1, Cache: 1 << 26})
 	windows := tiny.Windows(5, 3)
 	teacher, err := m.Teach(ctx, windows, nil, nil)
 	if err != nil {

@@ -184,9 +184,9 @@ func standings(a *Archive) func(yield func(Evaluation) bool) {
 // search.
 func TestArchiveSearch(t *testing.T) {
 	for _, j := range jobs(t) {
-		o := mustNew(t, j.method, j.job)
+		whole := undisturbed(t, j.name, j.method, j.m, j.job)
 		a := NewArchive()
-		for trials := o.Ask(j.job.Budget); trials != nil; trials = o.Ask(j.job.Budget) {
+		for _, trials := range whole.stages {
 			var stage []Evaluation
 			for _, tr := range trials {
 				r := j.m.score(tr)
@@ -194,9 +194,6 @@ func TestArchiveSearch(t *testing.T) {
 					Bytes: j.job.Space.Bytes(tr.Candidate), Scores: r.Scores, Tokens: int64(len(tr.Windows) * j.job.SeqLen)})
 			}
 			a.Add(stage)
-			if err := o.Tell(j.m.scores(trials)); err != nil {
-				t.Fatal(err)
-			}
 		}
 		front := a.Front()
 		if j.job.Target.Kind == "" {
@@ -208,8 +205,8 @@ func TestArchiveSearch(t *testing.T) {
 		if j.job.Space.Loose || j.job.Space.joint() || j.method == methodGuided && j.job.Space.SubBlocks() { // sizes differ: a smaller parent stands beside the child that is better
 			continue
 		}
-		if len(front) > 1 || !front[0].Candidate.Equal(o.Progress().Incumbents[0]) {
-			t.Errorf("%s: front %v, the search answers %s", j.name, front, o.Progress().Incumbents[0])
+		if len(front) > 1 || !front[0].Candidate.Equal(whole.end.Incumbents[0]) {
+			t.Errorf("%s: front %v, the search answers %s", j.name, front, whole.end.Incumbents[0])
 		}
 	}
 }

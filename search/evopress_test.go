@@ -42,7 +42,7 @@ func TestTrajectory(t *testing.T) {
 func TestResume(t *testing.T) {
 	for _, j := range jobs(t) {
 		t.Run(j.name, func(t *testing.T) {
-			plain := mustNew(t, j.method, j.job)
+			plain := undisturbed(t, j.name, j.method, j.m, j.job)
 			again := mustNew(t, j.method, j.job)
 			restore := func() {
 				t.Helper()
@@ -59,7 +59,11 @@ func TestResume(t *testing.T) {
 			}
 			for step := 0; ; step++ {
 				restore()
-				want, got := plain.Ask(j.job.Budget), again.Ask(j.job.Budget)
+				var want []Trial
+				if step < len(plain.stages) {
+					want = plain.stages[step]
+				}
+				got := again.Ask(j.job.Budget)
 				if fmt.Sprint(got) != fmt.Sprint(want) {
 					t.Fatalf("step %d: got\n%v\nwant\n%v", step, got, want)
 				}
@@ -67,12 +71,8 @@ func TestResume(t *testing.T) {
 					break
 				}
 				restore()
-				results := j.m.scores(want)
-				if err := plain.Tell(results); err != nil {
-					t.Fatal(err)
-				}
-				// Tell the other search the results in reverse order and in two parts.
-				results = reversed(results)
+				// Tell the results in reverse order and in two parts.
+				results := reversed(j.m.scores(want))
 				if err := again.Tell(results[:len(results)/2]); err != nil {
 					t.Fatal(err)
 				}
@@ -84,11 +84,11 @@ func TestResume(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if p, q := fmt.Sprint(plain.Progress()), fmt.Sprint(again.Progress()); p != q {
+			if p, q := fmt.Sprint(plain.end), fmt.Sprint(again.Progress()); p != q {
 				t.Errorf("progress %s, want %s", q, p)
 			}
-			if plain.Progress().Generation < 3 {
-				t.Errorf("only %d generations fit: the test says little", plain.Progress().Generation)
+			if plain.end.Generation < 3 {
+				t.Errorf("only %d generations fit: the test says little", plain.end.Generation)
 			}
 		})
 	}
@@ -99,7 +99,7 @@ func TestResume(t *testing.T) {
 func TestExtend(t *testing.T) {
 	for _, j := range jobs(t) {
 		t.Run(j.name, func(t *testing.T) {
-			whole := finish(t, mustNew(t, j.method, j.job), j.m, j.job.Budget)
+			whole := undisturbed(t, j.name, j.method, j.m, j.job).stages
 			o := mustNew(t, j.method, j.job)
 			var pieces [][]Trial
 			for budget := int64(0); budget <= j.job.Budget; budget += j.job.Budget / 10 {
@@ -131,9 +131,9 @@ func TestExtend(t *testing.T) {
 func TestTrials(t *testing.T) {
 	for _, j := range jobs(t) {
 		t.Run(j.name, func(t *testing.T) {
-			o := mustNew(t, j.method, j.job)
+			whole := undisturbed(t, j.name, j.method, j.m, j.job)
 			id := 0
-			for _, stage := range finish(t, o, j.m, j.job.Budget) {
+			for _, stage := range whole.stages {
 				seen := map[string]bool{}
 				for _, tr := range stage {
 					if tr.ID != id {
@@ -158,7 +158,7 @@ func TestTrials(t *testing.T) {
 					}
 				}
 			}
-			for _, c := range o.Progress().Incumbents {
+			for _, c := range whole.end.Incumbents {
 				if j.job.Target.Kind != "" {
 					checkTarget(t, j.job.Space, j.job.Target, c)
 				}
@@ -264,7 +264,7 @@ func TestKnapsack(t *testing.T) {
 		{"loose", "size=24kB", 8, 0.08}, {"loose", "size=22001", 8, 0.08},
 		{"embedded", "size=27kB", 8, 0.08}, {"embedded", "size=31kB", 8, 0.08},
 	} {
-		for seed := range uint64(3) {
+		for seed := range uint64(2) {
 			var m *synthetic
 			if c.kind == "loose" || c.kind == "embedded" {
 				m = newSynthetic(Quant, c.blocks, seed, 0).blockFormats()

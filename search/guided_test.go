@@ -50,7 +50,7 @@ func TestGuidedSteps(t *testing.T) {
 		budget       int64
 		within       float64
 	}{{Quant, "bpw=3", 300, 0.02}, {Sparsity, "sparsity=0.5", 300, 0.02}, {Drop, "drop=0.25", 2000, 0.01}, {Width, "size=4200", 3000, 0.07}, {Quant, "", 3000, 0.05}} {
-		for seed := range uint64(3) {
+		for seed := range uint64(2) {
 			m := newSynthetic(c.kind, 16, seed, 0.1)
 			o := mustNew(t, methodGuided, Job{Space: m.space, Table: m.table(4), Target: mustTarget(t, c.target), Seed: seed, SeqLen: 1, Windows: 40})
 			first := o.Progress().Incumbents

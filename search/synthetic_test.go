@@ -346,3 +346,23 @@ func reversed(r []Result) []Result {
 	slices.Reverse(r)
 	return r
 }
+
+// finished is a search that has spent its budget.
+type finished struct {
+	stages [][]Trial
+	end    Progress
+}
+
+// finishedJobs holds the results of undisturbed by name, since several tests need each.
+var finishedJobs = map[string]finished{}
+
+// undisturbed returns the search of one of [jobs] from its start to its end.
+func undisturbed(t *testing.T, name, method string, m *synthetic, job Job) finished {
+	t.Helper()
+	if _, ok := finishedJobs[name]; !ok {
+		o := mustNew(t, method, job)
+		stages := finish(t, o, m, job.Budget)
+		finishedJobs[name] = finished{stages, o.Progress()}
+	}
+	return finishedJobs[name]
+}

@@ -27,13 +27,13 @@ func TestArchitectures(t *testing.T) {
 			path := llamatest.Random(t, arch)
 			s := acquire(t, p, evaluator.Key{Ref: path, Evaluator: Name})
 			levels := level.Assignment{}
-			q4, err := level.Parse("q4_0")
+			coarse, err := level.Parse("mxfp4")
 			if err != nil {
 				t.Fatal(err)
 			}
 			for _, m := range s.Config().Matrices() {
 				if m.Cols%32 == 0 {
-					levels[m.Name] = q4
+					levels[m.Name] = coarse
 				}
 			}
 			got := scores(t, s, windows, levels)

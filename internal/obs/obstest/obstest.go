@@ -61,12 +61,9 @@ func Halves(r *rand.Rand, cols, tokens int) (halves [2][]float32) {
 					x[j] += float64(size * mix[c*cols+j])
 				}
 			}
-			for i := range x {
-				for j := range x {
-					halves[h][i*cols+j] += float32(x[i] * x[j])
-				}
-			}
+			addProducts(halves[h], x)
 		}
+		mirror(halves[h], cols)
 	}
 	return halves
 }
@@ -162,12 +159,9 @@ func Digest(t testing.TB, e obs.Edition, cols int, build func(w []float32, rows,
 		for j := range x {
 			x[j] = (common + r.IntN(41) - 20) * (1 + j%3)
 		}
-		for i := range x {
-			for j := range x {
-				gram[i*cols+j] += float32(x[i] * x[j]) // below 2^24: no rounding
-			}
-		}
+		addProducts(gram, x) // below 2^24: no rounding
 	}
+	mirror(gram, cols)
 	f, err := e.New(nil, gram, cols, Tokens)
 	if err != nil {
 		t.Fatal(err)
@@ -181,4 +175,23 @@ func Digest(t testing.TB, e obs.Edition, cols int, build func(w []float32, rows,
 		h.Write(part.Data)
 	}
 	return hex.EncodeToString(h.Sum(nil)[:8])
+}
+
+// addProducts adds the products of an input's elements to the lower triangle of a Gram matrix.
+func addProducts[T int | float64](gram []float32, x []T) {
+	for i, a := range x {
+		row := gram[i*len(x):][:i+1]
+		for j, b := range x[:len(row)] {
+			row[j] += float32(a * b)
+		}
+	}
+}
+
+// mirror copies the lower triangle of a matrix to the upper one.
+func mirror(gram []float32, cols int) {
+	for i := range cols {
+		for j := range i {
+			gram[j*cols+i] = gram[i*cols+j]
+		}
+	}
 }
