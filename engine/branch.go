@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/model"
@@ -43,6 +44,18 @@ type mixer interface {
 	// branch.
 	backward(g *backward, step int, x []float32) error
 }
+
+// basic is embedded in a mixer that has no norms to train, is always computed whole and keeps no
+// activations, unless it says otherwise.
+type basic struct{}
+
+func (basic) norms() []*norm { return nil }
+
+func (basic) live(m *Model, w model.Width, choices []choice) (extent, []choice) {
+	return m.all(w), choices
+}
+
+func (basic) kept(*Model, model.Width) []int { return nil }
 
 // extent is the part of a branch that is computed.
 type extent struct {
@@ -161,11 +174,7 @@ func (m *Model) ends(n int) bool {
 // isZero reports whether the output of a branch with these choices is 0.
 func (m *Model) isZero(br *branch, choices []choice) bool {
 	return m.config.AddsNothing(br.sub, func(r model.Role) bool {
-		for i, l := range br.modules {
-			if l.role == r {
-				return choices[i].weights == nil
-			}
-		}
-		return false
+		i := slices.IndexFunc(br.modules, func(l *linear) bool { return l.role == r })
+		return i >= 0 && choices[i].weights == nil
 	})
 }

@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"fmt"
-	"math"
 	"sync"
 
 	"github.com/paretopress/paretopress/internal/fault"
@@ -33,22 +32,14 @@ func (m *Model) CachePeaks(ctx context.Context, windows [][]int32, v model.Varia
 		all[br.block] = model.CachePeaks{Keys: keys.most, Values: values.most}
 		p.steps[i].cache = cache{keys, values}
 	}
-	tokens := 0
-	for _, w := range windows {
-		tokens += len(w)
-	}
-	hidden := make([]float32, m.stateSize(tokens))
+	hidden := make([]float32, m.stateSize(tokensOf(windows)))
 	defer func() { m.work.x = nil }()
 	for block := range all {
 		if err := m.calibrateBlock(ctx, windows, block, p, hidden, true, nil); err != nil {
 			return nil, err
 		}
-		for _, list := range [][]float32{all[block].Keys, all[block].Values} {
-			for _, x := range list {
-				if math.IsNaN(float64(x)) || math.IsInf(float64(x), 0) {
-					return nil, fault.NotFinite("engine: keys or values of block %d are not finite", block)
-				}
-			}
+		if notFinite(all[block].Keys) >= 0 || notFinite(all[block].Values) >= 0 {
+			return nil, fault.NotFinite("engine: keys or values of block %d are not finite", block)
 		}
 	}
 	return all, nil

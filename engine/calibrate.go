@@ -53,6 +53,13 @@ func (g Gram) Squares() []float64 {
 	return squares
 }
 
+// mirror completes the sums, of which only the upper halves are added up.
+func (g Gram) mirror() {
+	for _, sum := range append(slices.Clone(g.Own), g.Sum) {
+		mirror(sum, g.Cols)
+	}
+}
+
 // Calibrate runs windows through the dense model a block at a time and calls visit with the Grams
 // of each block from ≤ block < to, in order. Block Config.Layers is the head, which has one Gram.
 //
@@ -71,10 +78,7 @@ func (m *Model) Calibrate(ctx context.Context, windows [][]int32, from, to int, 
 	if err := m.check(windows); err != nil {
 		return err
 	}
-	tokens := 0
-	for _, w := range windows {
-		tokens += len(w)
-	}
+	tokens := tokensOf(windows)
 	dense, err := m.plan(nil)
 	if err != nil {
 		return err
@@ -101,9 +105,7 @@ func (m *Model) Calibrate(ctx context.Context, windows [][]int32, from, to int, 
 		m.Trim() // no later block needs these weights, and visit may need their memory
 		if l >= from {
 			for _, g := range grams {
-				for _, sum := range append(slices.Clone(g.Own), g.Sum) {
-					mirror(sum, g.Cols)
-				}
+				g.mirror()
 			}
 			if err := visit(l, grams); err != nil {
 				return err
@@ -246,13 +248,7 @@ func (m *Model) products(ctx context.Context, t *tap, grams []Gram) error {
 			jobs = append(jobs, job{i, first})
 		}
 	}
-	m.pool.Run(len(jobs), func(i int) {
-		if ctx.Err() != nil {
-			return
-		}
-		s := <-m.scratch
-		defer func() { m.scratch <- s }()
+	return m.runUntil(ctx, len(jobs), func(i int, s *scratch) {
 		t.product(&grams[jobs[i].input], jobs[i].input, jobs[i].first, s)
 	})
-	return ctx.Err()
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"math"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/exact"
 	"github.com/paretopress/paretopress/internal/kernel"
@@ -20,6 +21,7 @@ import (
 //
 // Yang, Kautz and Hatamizadeh, Gated Delta Networks, arXiv 2412.06464.
 type deltaNet struct {
+	basic
 	model.DeltaNet
 	modules     int
 	convolution [][]float32 // [Kernel][Channels]
@@ -45,8 +47,8 @@ func (m *Model) loadDeltaNet(ck *model.Checkpoint, of model.Branch) (*deltaNet, 
 	}
 	// A vector of length 1 is one of mean square 1, divided by the root of its size.
 	d, eps := float32(n.HeadDim), float32(m.config.NormEps)
-	n.kNorm = norm{weight: repeat(float32(1/math.Sqrt(float64(d))), n.HeadDim), eps: eps / d}
-	n.qNorm = norm{weight: repeat(1/d, n.HeadDim), eps: eps / d}
+	n.kNorm = norm{weight: slices.Repeat([]float32{float32(1 / math.Sqrt(float64(d)))}, n.HeadDim), eps: eps / d}
+	n.qNorm = norm{weight: slices.Repeat([]float32{1 / d}, n.HeadDim), eps: eps / d}
 	n.outNorm, n.ones = norm{weight: numbers[model.NetNorm], eps: eps}, ones(nil, n.Channels())
 	return n, nil
 }
@@ -54,14 +56,6 @@ func (m *Model) loadDeltaNet(ck *model.Checkpoint, of model.Branch) (*deltaNet, 
 func (n *deltaNet) inputs() [][]int {
 	return [][]int{[]int{0, 1, 2, 3}[:n.modules-1], {n.modules - 1}}
 }
-
-func (*deltaNet) norms() []*norm { return nil }
-
-func (*deltaNet) live(m *Model, w model.Width, choices []choice) (extent, []choice) {
-	return m.all(w), choices
-}
-
-func (*deltaNet) kept(*Model, model.Width) []int { return nil }
 
 // stateSize returns the numbers that a text keeps between two positions: the last inputs of the
 // convolution, then the states.
@@ -154,19 +148,13 @@ func update(row, k []float32, v, decay, strength float32) (residual float32) {
 
 // eachHead runs f on all threads for every value head of every window, with the window's rows.
 func (n *deltaNet) eachHead(ctx context.Context, m *Model, b *batch, f func(h, first, rows int, s *scratch)) error {
-	m.pool.Run(len(b.windows)*n.ValueHeads, func(i int) {
-		if ctx.Err() != nil {
-			return
-		}
-		s := <-m.scratch
-		defer func() { m.scratch <- s }()
+	return m.runUntil(ctx, len(b.windows)*n.ValueHeads, func(i int, s *scratch) {
 		if window := i / n.ValueHeads; b.state != nil {
 			f(i%n.ValueHeads, window, 1, s)
 		} else {
 			f(i%n.ValueHeads, b.start[window], len(b.windows[window]), s)
 		}
 	})
-	return ctx.Err()
 }
 
 // scan computes t.out from t.projected.

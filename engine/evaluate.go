@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/paretopress/paretopress/model"
 )
@@ -71,13 +72,7 @@ func (e *evaluation) invalidate() { e.at, e.path = -1, [sha256.Size]byte{} }
 
 // remaining returns the candidates of a group that have not failed.
 func (e *evaluation) remaining(group []int) []int {
-	var left []int
-	for _, c := range group {
-		if e.failed[c] == nil {
-			left = append(left, c)
-		}
-	}
-	return left
+	return slices.DeleteFunc(slices.Clone(group), func(c int) bool { return e.failed[c] != nil })
 }
 
 // walk runs a group of candidates, which agree on the sub-blocks before depth, to the end.
@@ -116,12 +111,8 @@ func (e *evaluation) walk(ctx context.Context, group []int, depth int) error {
 
 // agree reports whether all candidates of a group have the same sub-block at depth.
 func (e *evaluation) agree(group []int, depth int) bool {
-	for _, c := range group[1:] {
-		if e.plans[c].steps[depth].path != e.plans[group[0]].steps[depth].path {
-			return false
-		}
-	}
-	return true
+	path := e.plans[group[0]].steps[depth].path
+	return !slices.ContainsFunc(group[1:], func(c int) bool { return e.plans[c].steps[depth].path != path })
 }
 
 // split divides a group by a key of their plans, in the order of their first members.
@@ -268,20 +259,16 @@ func (e *evaluation) flush(ctx context.Context) error {
 
 // freeState returns memory for a state of n numbers.
 func (m *Model) freeState(n int) []float32 {
-	if free := m.free[n]; len(free) > 0 {
-		m.free[n] = free[:len(free)-1]
-		return free[len(free)-1]
+	if free, ok := m.free[n]; ok {
+		delete(m.free, n)
+		return free
 	}
 	return make([]float32, n)
 }
 
 // recycleState reuses the memory of a dropped state. It keeps one of each size, enough for the next
 // state.
-func (m *Model) recycleState(x []float32) {
-	if len(m.free[len(x)]) == 0 {
-		m.free[len(x)] = append(m.free[len(x)], x)
-	}
-}
+func (m *Model) recycleState(x []float32) { m.free[len(x)] = x }
 
 // stateKey returns the key of the state of a window after the sub-blocks of a path.
 func stateKey(window, path [sha256.Size]byte) string { return string(window[:]) + string(path[:]) }

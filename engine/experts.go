@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -17,6 +18,7 @@ import (
 //
 // Shazeer et al., Outrageously Large Neural Networks, arXiv 1701.06538.
 type experts struct {
+	basic
 	router      []float32 // [count x Hidden]
 	count, used int
 	width       int           // channels of an expert
@@ -52,14 +54,6 @@ func (f experts) inputs() [][]int {
 	}
 	return append(routed, []int{firstShared + moduleGate, firstShared + moduleUp}, []int{firstShared + moduleDown})
 }
-
-func (experts) norms() []*norm { return nil }
-
-func (experts) live(m *Model, w model.Width, choices []choice) (extent, []choice) {
-	return m.all(w), choices
-}
-
-func (experts) kept(*Model, model.Width) []int { return nil }
 
 // routes says which experts the rows of a batch pass. A slot is one row in one expert; an expert's
 // slots are neighbours, in the order of their rows.
@@ -177,20 +171,8 @@ func (t *routes) eachExpert(ctx context.Context, m *Model, f func(e int, s *scra
 		}
 	}
 	slices.SortStableFunc(busy, func(a, b int) int { return load(b) - load(a) })
-	m.pool.Run(len(busy), func(i int) {
-		if ctx.Err() != nil {
-			return
-		}
-		s := <-m.scratch
-		defer func() { m.scratch <- s }()
-		errs[busy[i]] = f(busy[i], s)
-	})
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
+	err := m.runUntil(ctx, len(busy), func(i int, s *scratch) { errs[busy[i]] = f(busy[i], s) })
+	return cmp.Or(cmp.Or(errs...), err)
 }
 
 // firsts returns the outputs of the modules before down, or later their gradients.

@@ -142,11 +142,7 @@ func (m *Model) check(windows [][]int32) error {
 func (m *Model) layout(windows [][]int32, s span) *batch {
 	c, b := m.config, m.work
 	*b = batch{windows: windows[s.from:s.to], first: s.from, start: b.start[:0], blocks: b.blocks[:0], x: b.x, qs: b.qs, kv: b.kv, routes: b.routes, net: b.net, gates: b.gates}
-	longest, tokens := 0, 0
-	for _, w := range b.windows {
-		tokens += len(w)
-	}
-	each := min(blockRows, ceil(tokens/(threadBlocks*m.threads)+1, panelRows))
+	longest, each := 0, m.blockSize(tokensOf(b.windows))
 	for i, w := range b.windows {
 		b.start = append(b.start, b.rows)
 		for first := 0; first < len(w); first += each {
@@ -160,6 +156,19 @@ func (m *Model) layout(windows [][]int32, s span) *batch {
 	b.q = m.rows(&b.qs, b.rows, c.Heads*m.headStride(c.HeadDim))
 	b.kv.reset(m, c.HeadDim, b.windows)
 	return b
+}
+
+// blockSize returns the number of positions in the row blocks of so many positions.
+func (m *Model) blockSize(positions int) int {
+	return min(blockRows, ceil(positions/(threadBlocks*m.threads)+1, panelRows))
+}
+
+// tokensOf returns the number of tokens in some windows.
+func tokensOf(windows [][]int32) (tokens int) {
+	for _, w := range windows {
+		tokens += len(w)
+	}
+	return tokens
 }
 
 // extend extends the rotary embeddings to n positions.
@@ -199,17 +208,28 @@ func (m *Model) embedToken(b *batch, at int, embedding choice, id int32, positio
 	return nil
 }
 
-// each runs f for every row block of the batch on all threads. It stops soon after ctx is done.
-func (m *Model) each(ctx context.Context, b *batch, f func(rowBlock, *scratch)) error {
-	m.pool.Run(len(b.blocks), func(i int) {
-		if ctx.Err() != nil {
-			return
-		}
+// run runs f for n tasks on all threads, each with the memory of its thread.
+func (m *Model) run(n int, f func(i int, s *scratch)) {
+	m.pool.Run(n, func(i int) {
 		s := <-m.scratch
 		defer func() { m.scratch <- s }()
-		f(b.blocks[i], s)
+		f(i, s)
+	})
+}
+
+// runUntil is like run, but begins no task after ctx is done, and returns ctx's error.
+func (m *Model) runUntil(ctx context.Context, n int, f func(i int, s *scratch)) error {
+	m.run(n, func(i int, s *scratch) {
+		if ctx.Err() == nil {
+			f(i, s)
+		}
 	})
 	return ctx.Err()
+}
+
+// each runs f for every row block of the batch on all threads. It stops soon after ctx is done.
+func (m *Model) each(ctx context.Context, b *batch, f func(rowBlock, *scratch)) error {
+	return m.runUntil(ctx, len(b.blocks), func(i int, s *scratch) { f(b.blocks[i], s) })
 }
 
 // headStride returns the stride of the heads in a row of queries: their width, padded to the depth

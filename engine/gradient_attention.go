@@ -54,14 +54,12 @@ func (a *attention) backward(g *backward, step int, x []float32) error {
 	if err := m.each(g.ctx, g.b, func(r rowBlock, s *scratch) { a.again(g, step, x, r, s) }); err != nil {
 		return err
 	}
-	m.pool.Run(w.Heads*len(g.b.windows), func(i int) {
-		if g.ctx.Err() != nil {
-			return
-		}
-		s := <-m.scratch
-		defer func() { m.scratch <- s }()
+	err := m.runUntil(g.ctx, w.Heads*len(g.b.windows), func(i int, s *scratch) {
 		t.head(g, a, i/w.Heads, i%w.Heads, i%w.Heads/group, &s.back)
 	})
+	if err != nil {
+		return err
+	}
 	if err := m.each(g.ctx, g.b, func(r rowBlock, s *scratch) { a.projectGrad(g, step, x, group, r, s) }); err != nil {
 		return err
 	}

@@ -47,10 +47,7 @@ func (p *Product) Changes(base model.Weights, levels []model.Replacement) ([]Cha
 	if err := p.fits(append([]model.Weights{base}, weights...)); err != nil {
 		return nil, err
 	}
-	count := 0
-	for _, w := range p.m.back.b.windows {
-		count += Segments(len(w))
-	}
+	count := p.m.back.segmentCount()
 	out := make([]Change, len(levels))
 	for i := range out {
 		out[i].Segments = make([]float32, count)
@@ -152,6 +149,33 @@ func (g *backward) segments(position []int) []segment {
 	return list
 }
 
+// segmentCount returns the number of segments of the batch.
+func (g *backward) segmentCount() (count int) {
+	for _, w := range g.b.windows {
+		count += Segments(len(w))
+	}
+	return count
+}
+
+// segmentOfRows returns the segment that each row of the batch belongs to.
+func (g *backward) segmentOfRows() (ids []int) {
+	for _, s := range g.segments(nil) {
+		ids = append(ids, slices.Repeat([]int{s.id}, s.n)...)
+	}
+	return ids
+}
+
+// rowsOfEach returns the same run of rows of some levels, of which nil ones stay nil.
+func rowsOfEach(levels []model.Weights, first, n int) []model.Weights {
+	parts := make([]model.Weights, len(levels))
+	for i, w := range levels {
+		if w != nil {
+			parts[i] = rowsOf{w, first, n}
+		}
+	}
+	return parts
+}
+
 func (o outer) changes(m *Model, base model.Weights, levels []model.Weights, out []Change) {
 	o.segmentChanges(m, m.back.segments(nil), base, levels, out)
 }
@@ -169,9 +193,7 @@ func (o outer) segmentChanges(m *Model, segments []segment, base model.Weights, 
 	tasks := ceil(rowCount, each) / each
 	stride := len(levels) * len(segments)
 	sums, errors := make([]float32, tasks*stride), make([]float64, tasks*len(levels))
-	m.pool.Run(tasks, func(task int) {
-		s := <-m.scratch
-		defer func() { m.scratch <- s }()
+	m.run(tasks, func(task int, s *scratch) {
 		at := task * each
 		n := min(each, rowCount-at)
 		size := n * cols
@@ -256,17 +278,10 @@ func weightedSquares(x []float32, w []float64) float64 {
 func (h *headBackward) changes(m *Model, base model.Weights, levels []model.Weights, out []Change) {
 	segments := h.g.segments(h.position)
 	vocab, _ := base.Shape()
-	part := make([]model.Weights, len(levels))
 	for at := 0; at < vocab; at += tileCols {
 		n := min(tileCols, vocab-at)
 		h.tokenGrads(at, n)
-		for i, w := range levels {
-			part[i] = nil
-			if w != nil {
-				part[i] = rowsOf{w, at, n}
-			}
-		}
-		outer{&h.logitGrads, &h.hidden}.segmentChanges(m, segments, rowsOf{base, at, n}, part, out)
+		outer{&h.logitGrads, &h.hidden}.segmentChanges(m, segments, rowsOf{base, at, n}, rowsOfEach(levels, at, n), out)
 	}
 }
 
@@ -276,13 +291,7 @@ func (e *embeddingBackward) changes(m *Model, base model.Weights, levels []model
 		e.head.changes(m, base, levels, out)
 	}
 	cols := e.dx.cols
-	segments := m.back.segments(nil)
-	of := make([]int, e.dx.n) // segment of each position
-	for _, g := range segments {
-		for i := range g.n {
-			of[g.first+i] = g.id
-		}
-	}
+	of := m.back.segmentOfRows()
 	sums := make([]float64, len(out[0].Segments))
 	old, change := make([]float32, cols), make([]float32, cols)
 	for i, w := range levels {

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 
@@ -50,10 +51,7 @@ type headBackward struct {
 // begin checks the loss and finds the counted predictions.
 func (h *headBackward) begin(g *backward, loss Loss) error {
 	h.g, h.choice, h.hasTeacher = g, g.plan.head, loss.Teacher != nil
-	h.temperature, h.mix, h.probe = loss.Temperature, loss.Mix, loss.probe
-	if h.temperature == 0 {
-		h.temperature = 1
-	}
+	h.temperature, h.mix, h.probe = cmp.Or(loss.Temperature, 1), loss.Mix, loss.probe
 	if !(h.temperature > 0 && h.temperature <= math.MaxFloat32) {
 		return fmt.Errorf("engine: a temperature of %v, want a positive number", loss.Temperature)
 	}
@@ -88,10 +86,7 @@ func (h *headBackward) begin(g *backward, loss Loss) error {
 	if loss.Predictions < 0 {
 		return fmt.Errorf("engine: a loss over %d predictions", loss.Predictions)
 	}
-	h.divisor = float64(loss.Predictions)
-	if loss.Predictions == 0 {
-		h.divisor = float64(len(h.position))
-	}
+	h.divisor = float64(cmp.Or(loss.Predictions, len(h.position)))
 	h.nll, h.kl = h.mix/h.divisor, (1-h.mix)*h.temperature/h.divisor
 	h.splitBlocks()
 	if !h.hasTeacher {
@@ -103,7 +98,7 @@ func (h *headBackward) begin(g *backward, loss Loss) error {
 // splitBlocks splits the predictions into row blocks.
 func (h *headBackward) splitBlocks() {
 	n := len(h.position)
-	each := min(blockRows, ceil(n/(threadBlocks*h.g.m.threads)+1, panelRows))
+	each := h.g.m.blockSize(n)
 	h.blocks = h.blocks[:0]
 	for at := 0; at < n; at += each {
 		h.blocks = append(h.blocks, rowBlock{row: at, n: min(each, n-at)})
@@ -147,16 +142,7 @@ func (h *headBackward) copyTeacher(t *Teacher, from []int) error {
 
 // each runs f for every block of predictions.
 func (h *headBackward) each(f func(r rowBlock, s *scratch)) error {
-	m := h.g.m
-	m.pool.Run(len(h.blocks), func(i int) {
-		if h.g.ctx.Err() != nil {
-			return
-		}
-		s := <-m.scratch
-		defer func() { m.scratch <- s }()
-		f(h.blocks[i], s)
-	})
-	return h.g.ctx.Err()
+	return h.g.m.runUntil(h.g.ctx, len(h.blocks), func(i int, s *scratch) { f(h.blocks[i], s) })
 }
 
 // run computes the loss and, with down, its gradient with respect to the residual stream. Without

@@ -25,9 +25,7 @@ func (p *Product) Inner(base model.Weights, levels []model.Weights) ([]float64, 
 		for i := range sums {
 			sums[i] = grow(sums[i], n)
 		}
-		p.m.pool.Run(ceil(n, panelRows)/panelRows, func(part int) {
-			s := <-p.m.scratch
-			defer func() { p.m.scratch <- s }()
+		p.m.run(ceil(n, panelRows)/panelRows, func(part int, s *scratch) {
 			at := part * panelRows
 			size := min(panelRows, n-at) * p.cols
 			s.decode, s.back.base = grow(s.decode, panelRows*p.cols), grow(s.back.base, panelRows*p.cols)

@@ -53,7 +53,7 @@ func (m *Model) OutputGrams(ctx context.Context, windows [][]int32, seed uint64,
 	}
 	for _, grams := range all {
 		for _, g := range grams {
-			mirror(g.Sum, g.Cols)
+			g.mirror()
 		}
 	}
 	return all, nil
@@ -81,13 +81,9 @@ func (h *headBackward) signsOf(k, first, width int) []float32 {
 
 // runProbe sets the gradient of the normed hidden states to the probe's.
 func (h *headBackward) runProbe() error {
-	m, signed := h.g.m, h.gap // Σ ε·exp((logit - largest)/2)
-	logits := func(r rowBlock, s *scratch, tile, width int) {
-		s.tile = grow(s.tile, blockRows*logitGradLD)
-		h.choice.logits(s.tile, logitGradLD, h.tiles[tile].w, h.hidden.read(m, r.row, r.n, &s.in), r.n, 0, width)
-	}
+	signed := h.gap // Σ ε·exp((logit - largest)/2)
 	err := h.pass(false, false, func(r rowBlock, s *scratch, tile, first, width int) {
-		logits(r, s, tile, width)
+		h.tileLogits(r, s, tile, width)
 		for i := range r.n {
 			k, row := r.row+i, s.tile[i*logitGradLD:][:width]
 			before := h.sums[k].max
@@ -103,7 +99,7 @@ func (h *headBackward) runProbe() error {
 		return err
 	}
 	return h.pass(true, false, func(r rowBlock, s *scratch, tile, first, width int) {
-		logits(r, s, tile, width)
+		h.tileLogits(r, s, tile, width)
 		for i := range r.n {
 			k, row := r.row+i, s.tile[i*logitGradLD:][:width]
 			lse := h.sums[k].value()

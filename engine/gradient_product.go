@@ -175,9 +175,7 @@ func (o outer) sampledChunks(m *Model, dst []float32, first, chunks int) {
 	a := &m.back.sample
 	a.sums = grow(a.sums, chunks*len(dst))
 	parts := max(1, ceil(2*m.threads, chunks)/chunks) // parts of a chunk; each transposes all inputs of the chunk
-	m.pool.Run(chunks*parts, func(i int) {
-		s := <-m.scratch
-		defer func() { m.scratch <- s }()
+	m.run(chunks*parts, func(i int, s *scratch) {
 		c, p := i/parts, i%parts
 		o.chunk(a.sums[c*len(dst):][:len(dst)], a, first+c, len(a.runs)*p/parts, len(a.runs)*(p+1)/parts, &s.back)
 	})

@@ -34,10 +34,7 @@ func (p *Product) RowChanges(rows []int, base model.Weights, levels []model.Weig
 			return nil, fmt.Errorf("engine: row %d of the gradient of %s, which has %d, after row %d", r, p.Name, p.rows, rows[max(i-1, 0)])
 		}
 	}
-	count := 0
-	for _, w := range p.m.back.b.windows {
-		count += Segments(len(w))
-	}
+	count := p.m.back.segmentCount()
 	out := make([]RowChange, len(levels))
 	for i := range out {
 		out[i] = RowChange{Segments: make([]float32, len(rows)*count), Errors: make([]float64, len(rows))}
@@ -71,9 +68,7 @@ func (o outer) rowSegments(m *Model, segments []segment, rows []int, first int, 
 	inputs := m.segmentInputs(o.x, segments)
 	squares := o.x.squares()
 	each := min(max(changeSize/cols, 4), panelRows)
-	m.pool.Run(ceil(len(rows), each)/each, func(task int) {
-		s := <-m.scratch
-		defer func() { m.scratch <- s }()
+	m.run(ceil(len(rows), each)/each, func(task int, s *scratch) {
 		at := task * each
 		n := min(each, len(rows)-at)
 		size := n * cols
@@ -133,12 +128,7 @@ func (e *embeddingBackward) rowChanges(m *Model, rows []int, base model.Weights,
 		e.head.rowChanges(m, rows, base, levels, out)
 	}
 	cols := e.dx.cols
-	of := make([]int, e.dx.n) // segment of each position
-	for _, g := range m.back.segments(nil) {
-		for i := range g.n {
-			of[g.first+i] = g.id
-		}
-	}
+	of := m.back.segmentOfRows()
 	count := len(out[0].Segments) / len(rows)
 	m.pool.Run(len(rows), func(r int) {
 		uses := e.usesOf(rows[r], rows[r]+1)

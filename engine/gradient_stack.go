@@ -61,18 +61,11 @@ func (s stacked) sampled(m *Model, dst []float32, indices []int32) {
 }
 
 func (s stacked) changes(m *Model, base model.Weights, levels []model.Weights, out []Change) {
-	each, part := s.dy.cols, make([]model.Weights, len(levels))
+	each := s.dy.cols
 	for e := range len(s.t.first) - 1 {
-		o, reached := s.of(e)
-		if !reached {
-			continue
+		if o, reached := s.of(e); reached {
+			o.segmentChanges(m, s.segments(m, e), rowsOf{base, e * each, each}, rowsOfEach(levels, e*each, each), out)
 		}
-		for i, w := range levels {
-			if part[i] = nil; w != nil {
-				part[i] = rowsOf{w, e * each, each}
-			}
-		}
-		o.segmentChanges(m, s.segments(m, e), rowsOf{base, e * each, each}, part, out)
 	}
 }
 

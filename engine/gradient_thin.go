@@ -48,9 +48,7 @@ func projectThin(m *Model, dst, factor []float32, k int, by, with *operand) {
 	t.factor = m.reshape(t.factor, k, by.cols)
 	t.factor.pack(0, factor, k)
 	t.states.reset(by.n, k)
-	m.pool.Run(ceil(by.n, blockRows)/blockRows, func(i int) {
-		s := <-m.scratch
-		defer func() { m.scratch <- s }()
+	m.run(ceil(by.n, blockRows)/blockRows, func(i int, s *scratch) {
 		at := i * blockRows
 		n := min(blockRows, by.n-at)
 		t.states.product(at, n, t.factor, by.read(m, at, n, &s.act), false)

@@ -46,12 +46,16 @@ func (h *headBackward) decode(i, first, n int, transposed, withTeacher bool) err
 	return err
 }
 
+// tileLogits writes the logits of a decoded tile for a block of predictions to s.tile.
+func (h *headBackward) tileLogits(r rowBlock, s *scratch, tile, width int) {
+	s.tile = grow(s.tile, blockRows*logitGradLD)
+	h.choice.logits(s.tile, logitGradLD, h.tiles[tile].w, h.hidden.read(h.g.m, r.row, r.n, &s.in), r.n, 0, width)
+}
+
 // sum adds a tile to the sums of exp of a block of predictions.
 func (h *headBackward) sum(r rowBlock, s *scratch, tile, first, width int) {
-	m := h.g.m
-	s.tile = grow(s.tile, blockRows*logitGradLD)
 	warm := h.hasTeacher && h.temperature != 1
-	h.choice.logits(s.tile, logitGradLD, h.tiles[tile].w, h.hidden.read(m, r.row, r.n, &s.in), r.n, 0, width)
+	h.tileLogits(r, s, tile, width)
 	if warm {
 		s.back.teacherProbs = grow(s.back.teacherProbs, blockRows*logitGradLD)
 		h.taughtBy.logits(s.back.teacherProbs, logitGradLD, h.teacherTiles[tile].w, h.teacher.from(r.row), r.n, 0, width)
@@ -76,9 +80,7 @@ func (h *headBackward) sum(r rowBlock, s *scratch, tile, first, width int) {
 // largest logit so far), to the gradient of the hidden states. So one pass suffices without a
 // teacher (Milakov and Gimelshein, arXiv 1805.02867).
 func (h *headBackward) online(r rowBlock, s *scratch, tile, first, width int) {
-	m := h.g.m
-	s.tile = grow(s.tile, blockRows*logitGradLD)
-	h.choice.logits(s.tile, logitGradLD, h.tiles[tile].w, h.hidden.read(m, r.row, r.n, &s.in), r.n, 0, width)
+	h.tileLogits(r, s, tile, width)
 	for i := range r.n {
 		k, logits := r.row+i, s.tile[i*logitGradLD:][:width]
 		if t := int(h.target[k]) - first; h.draw == 0 && t >= 0 && t < width {
@@ -244,10 +246,7 @@ func (h *headBackward) tokenGrads(first, n int) {
 		h.logitGrads.clear()
 		return
 	}
-	m := h.g.m
-	m.pool.Run(len(h.blocks), func(i int) {
-		s := <-m.scratch
-		defer func() { m.scratch <- s }()
+	h.g.m.run(len(h.blocks), func(i int, s *scratch) {
 		r := h.blocks[i]
 		h.logitGrad(h.logitGrads.data[r.row*h.logitGrads.ld:], h.logitGrads.ld, r, s, 0, first, n, false)
 	})

@@ -76,12 +76,7 @@ func (k *kvCache) put(r rowBlock, heads int, key, value []float32) {
 			keys.PackStrided(r.first, key[head*d:], width, r.n)
 		}
 		for i := range r.n {
-			src := value[i*width+head*d:][:d]
-			if k.numerics == Exact {
-				k.putValue(atValues, length, r.first+i, src)
-			} else {
-				k.roundValue(atValues, length, r.first+i, src)
-			}
+			k.putValue(atValues, length, r.first+i, value[i*width+head*d:][:d])
 		}
 	}
 	if last := r.first + r.n; k.numerics != Exact && last == length {
@@ -95,11 +90,7 @@ func (k *kvCache) append(window, position int, key, value []float32) {
 	for head := range len(key) / d {
 		atKeys, atValues := k.at(window, head)
 		k.putKey(atKeys, position, key[head*d:][:d])
-		if k.numerics == Exact {
-			k.putValue(atValues, k.length[window], position, value[head*d:][:d])
-		} else {
-			k.roundValue(atValues, k.length[window], position, value[head*d:][:d])
-		}
+		k.putValue(atValues, k.length[window], position, value[head*d:][:d])
 	}
 }
 
@@ -118,15 +109,15 @@ func (k *kvCache) putKey(at, position int, src []float32) {
 	}
 }
 
-// putValue writes the value at a position into panels [headDim/32][length][32].
+// putValue writes the value at a position into panels [headDim/32][length][32] or, rounded,
+// [headDim/32][ceil(length)/2][32][2].
 func (k *kvCache) putValue(at, length, position int, src []float32) {
-	for j := 0; j < len(src); j += panelRows {
-		copy(k.f32[at+j*length+position*panelRows:][:panelRows], src[j:])
+	if k.numerics == Exact {
+		for j := 0; j < len(src); j += panelRows {
+			copy(k.f32[at+j*length+position*panelRows:][:panelRows], src[j:])
+		}
+		return
 	}
-}
-
-// roundValue writes the value at a position into panels [headDim/32][ceil(length)/2][32][2].
-func (k *kvCache) roundValue(at, length, position int, src []float32) {
 	depth := ceil(length, depthBF16)
 	for j := 0; j < len(src); j += panelRows {
 		pairs := k.bf16[at+j*depth+position/2*2*panelRows+position%2:]
@@ -143,7 +134,7 @@ func (k *kvCache) clearValues(window, heads, length int) {
 	for head := range heads {
 		_, at := k.at(window, head)
 		for p := length; p < ceil(length, depthBF16); p++ {
-			k.roundValue(at, length, p, none)
+			k.putValue(at, length, p, none)
 		}
 	}
 }

@@ -1,6 +1,9 @@
 package engine
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // If the weights of a sub-block leave whole attention heads or FFN channels without effect, its
 // products omit them. Scattered zeros save nothing.
@@ -23,7 +26,7 @@ func (m *Model) zerosOf(c choice) zeros {
 	rows, cols := c.weights.Shape()
 	size := int64(rows) * int64(cols)
 	if s, ok := c.weights.(interface{ NNZ() int64 }); ok && s.NNZ() <= size-size/deadDivisor {
-		z = zeros{repeat(true, rows), repeat(true, cols)}
+		z = zeros{slices.Repeat([]bool{true}, rows), slices.Repeat([]bool{true}, cols)}
 		row := make([]float32, cols)
 		for i := range rows {
 			c.weights.DecodeRows(i, 1, row)
@@ -38,25 +41,9 @@ func (m *Model) zerosOf(c choice) zeros {
 	return z
 }
 
-func repeat[T any](x T, n int) []T {
-	s := make([]T, n)
-	for i := range s {
-		s[i] = x
-	}
-	return s
-}
-
 // allOf reports whether n elements from first on are known to be zero.
 func allOf(zero []bool, first, n int) bool {
-	if zero == nil {
-		return false
-	}
-	for _, z := range zero[first : first+n] {
-		if !z {
-			return false
-		}
-	}
-	return true
+	return zero != nil && !slices.Contains(zero[first:first+n], false)
 }
 
 // narrowKey returns a suffix for the key of narrowed weights. Which rows and columns remain depends

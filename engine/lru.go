@@ -9,7 +9,7 @@ type lru[V any] struct {
 	size        func(V) int64
 	drop        func(V) // called with each evicted value
 	entries     map[string]*list.Element
-	order       list.List // of *kept[model.V], most recently used first
+	order       list.List // of *kept[V], most recently used first
 }
 
 type kept[V any] struct {

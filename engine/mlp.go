@@ -10,7 +10,7 @@ import (
 // gatedMLP is the mixer down(act(gate(x)) · up(x)).
 //
 // Shazeer, GLU Variants Improve Transformer, arXiv 2002.05202.
-type gatedMLP struct{}
+type gatedMLP struct{ basic }
 
 // The modules of a gated MLP.
 const (
@@ -20,8 +20,6 @@ const (
 )
 
 func (gatedMLP) inputs() [][]int { return [][]int{{moduleGate, moduleUp}, {moduleDown}} }
-
-func (gatedMLP) norms() []*norm { return nil }
 
 func (f gatedMLP) forward(ctx context.Context, p *pass) error {
 	return p.each(ctx, func(r rowBlock, s *scratch) { f.rows(p, r, s) })

@@ -8,11 +8,9 @@ import (
 )
 
 // plainMLP is the mixer down(act(up(x))), whose modules may have biases.
-type plainMLP struct{}
+type plainMLP struct{ basic }
 
 func (plainMLP) inputs() [][]int { return [][]int{{0}, {1}} }
-
-func (plainMLP) norms() []*norm { return nil }
 
 func (f plainMLP) forward(ctx context.Context, p *pass) error {
 	return p.each(ctx, func(r rowBlock, s *scratch) { f.rows(p, r, s) })
@@ -60,10 +58,6 @@ func ones(x []float32, n int) []float32 {
 		x[i] = 1
 	}
 	return x
-}
-
-func (plainMLP) live(m *Model, w model.Width, choices []choice) (extent, []choice) {
-	return m.all(w), choices
 }
 
 func (plainMLP) kept(_ *Model, w model.Width) []int { return []int{w.FFN} }

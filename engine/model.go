@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"runtime"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/kernel"
@@ -49,8 +50,8 @@ type Model struct {
 	decoded *lru[*panels]
 	spare   map[[2]int][]*panels
 	states  *lru[[]float32]
-	free    map[int][][]float32 // memory for states
-	pending int64               // maximum size in bytes of the hidden states waiting for the head
+	free    map[int][]float32 // memory for a state, by its size
+	pending int64             // maximum size in bytes of the hidden states waiting for the head
 
 	teacher  *model.Checkpoint // the last other one whose predictions were used
 	teachers int               // number of times that it has changed
@@ -113,7 +114,7 @@ func Load(ck *model.Checkpoint, o Options) (*Model, error) {
 		units:    make(map[string]bool),
 		zeros:    make(map[string]zeros),
 		spare:    make(map[[2]int][]*panels),
-		free:     make(map[int][][]float32),
+		free:     make(map[int][]float32),
 		pending:  max(minPending, o.Cache/8),
 		scratch:  make(chan *scratch, o.Threads),
 		work:     new(batch),
@@ -307,7 +308,7 @@ func tensor(ck *model.Checkpoint, name string, shape ...int) (model.Tensor, erro
 	if err != nil {
 		return model.Tensor{}, err
 	}
-	if fmt.Sprint(t.Shape) != fmt.Sprint(shape) {
+	if !slices.Equal(t.Shape, shape) {
 		return model.Tensor{}, fmt.Errorf("engine: tensor %s has shape %v; the model needs %v", name, t.Shape, shape)
 	}
 	return t, nil

@@ -1,6 +1,9 @@
 package engine
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Numerics is the arithmetic of a model. Scores of different numerics are not comparable.
 type Numerics int
@@ -19,10 +22,8 @@ var numericsNames = [...]string{Exact: "exact", Fast: "fast"}
 
 // ParseNumerics reads "exact" or "fast".
 func ParseNumerics(name string) (Numerics, error) {
-	for n, s := range numericsNames {
-		if s == name {
-			return Numerics(n), nil
-		}
+	if n := slices.Index(numericsNames[:], name); n >= 0 {
+		return Numerics(n), nil
 	}
 	return 0, fmt.Errorf("engine: unknown numerics %q, want exact or fast", name)
 }

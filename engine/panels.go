@@ -1,7 +1,7 @@
 package engine
 
 import (
-	"math"
+	"slices"
 	"sync/atomic"
 
 	"github.com/paretopress/paretopress/internal/fault"
@@ -173,9 +173,7 @@ const panelRows = kernel.PanelWidth
 func (m *Model) decode(w, t *panels, name string, src model.Weights) error {
 	var bad atomic.Int64 // smallest row that holds a weight that is not finite, plus 1
 	rows, cols := src.Shape()
-	m.pool.Run(ceil(rows, panelRows)/panelRows, func(i int) {
-		s := <-m.scratch
-		defer func() { m.scratch <- s }()
+	m.run(ceil(rows, panelRows)/panelRows, func(i int, s *scratch) {
 		at := i * panelRows
 		n := min(panelRows, rows-at)
 		s.decode = grow(s.decode, panelRows*cols)
@@ -204,11 +202,5 @@ func notFinite(x []float32) int {
 	if kernel.Finite(x) {
 		return -1
 	}
-	const exponent = 0x7f800000
-	for i, v := range x {
-		if math.Float32bits(v)&exponent == exponent {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(x, func(v float32) bool { return !finite(float64(v)) })
 }

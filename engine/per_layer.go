@@ -16,6 +16,7 @@ import (
 //
 // https://huggingface.co/docs/transformers/model_doc/gemma4
 type perLayer struct {
+	basic
 	first, width int     // the block's columns of the table
 	norm         norm    // with both of its divisors
 	scale        float32 // of the table
@@ -55,14 +56,6 @@ func (m *Model) loadPerLayer(ck *model.Checkpoint, of model.Branch, br *branch) 
 }
 
 func (perLayer) inputs() [][]int { return [][]int{{perLayerGate}, {perLayerDown}} }
-
-func (perLayer) norms() []*norm { return nil }
-
-func (perLayer) live(m *Model, w model.Width, choices []choice) (extent, []choice) {
-	return m.all(w), choices
-}
-
-func (perLayer) kept(*Model, model.Width) []int { return nil }
 
 // products writes gate(x) to s.gate and the projected embeddings to s.up for a row block, width
 // numbers a row. x is the residual stream.

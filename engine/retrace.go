@@ -71,7 +71,7 @@ func (m *Model) Retrace(ctx context.Context, windows [][]int32, s Streams, block
 	if err := m.check(windows); err != nil {
 		return err
 	}
-	t := &retrace{m: m, ctx: ctx, windows: windows, streams: s, variant: model.Variant{}, want: want, visit: visit}
+	t := &retrace{m: m, ctx: ctx, windows: windows, tokens: tokensOf(windows), streams: s, variant: model.Variant{}, want: want, visit: visit}
 	maps.Copy(t.variant, v)
 	if err := t.begin(block); err != nil {
 		return err
@@ -116,9 +116,6 @@ type retrace struct {
 
 // begin plans both sides and, before the first block, embeds the windows.
 func (t *retrace) begin(block int) (err error) {
-	for _, w := range t.windows {
-		t.tokens += len(w)
-	}
 	if t.plans[denseSide], err = t.m.plan(nil); err != nil {
 		return err
 	}
@@ -236,9 +233,7 @@ func (t *retrace) ask(zero Gram, advanced []int, observe func(*batch, *Deviation
 	if err := t.batches([]int{denseSide, variantSide}, advanced, func(b *batch) error { return observe(b, &sums) }); err != nil {
 		return err
 	}
-	for _, sum := range append(slices.Clone(sums.Own), sums.Sum) {
-		mirror(sum, sums.Cols)
-	}
+	sums.mirror()
 	for _, first := range [][]float32{sums.Shift, sums.Drift} { // so far, the sums of the two halves
 		for i, a := range first {
 			first[i], sums.Chance[i] = a+sums.Chance[i], a-sums.Chance[i]

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/model"
@@ -42,11 +43,7 @@ type Outcome struct {
 // than 2 tokens, longer than Config.MaxPositions or contain a token outside the vocabulary, and on
 // candidates that do not fit the model.
 func (m *Model) Score(ctx context.Context, windows [][]int32, t *Teacher, candidates []model.Variant, progress func(done int)) ([]Outcome, error) {
-	starts := make([]int, len(windows))
-	for i := range starts {
-		starts[i] = 1
-	}
-	return m.score(ctx, windows, starts, t, candidates, progress)
+	return m.score(ctx, windows, slices.Repeat([]int{1}, len(windows)), t, candidates, progress)
 }
 
 // ScoreContinuations is like [Model.Score] without a teacher, but the score of each window covers
