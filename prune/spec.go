@@ -81,12 +81,8 @@ func Parse(level string) (Spec, error) {
 		return s, nil
 	}
 	whole, decimals, point := strings.Cut(sparsity, ".")
-	if len(whole) != 1 || point && (len(decimals) < 1 || len(decimals) > 6) {
-		return Spec{}, fmt.Errorf("prune: level %q: sparsity %q is not a number from 0 to 1 with up to 6 decimals", level, sparsity)
-	}
-	digits := whole + decimals + strings.Repeat("0", 6-len(decimals))
-	n, err := strconv.ParseUint(digits, 10, 32)
-	if err != nil || n > million {
+	n, err := strconv.ParseUint(whole+decimals+strings.Repeat("0", max(0, 6-len(decimals))), 10, 32)
+	if len(whole) != 1 || point && (len(decimals) < 1 || len(decimals) > 6) || err != nil || n > million {
 		return Spec{}, fmt.Errorf("prune: level %q: sparsity %q is not a number from 0 to 1 with up to 6 decimals", level, sparsity)
 	}
 	s, err := New(Method(method), int(n))

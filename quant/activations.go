@@ -60,24 +60,29 @@ func (a Activations) factor(j int) float32 {
 
 // round rounds the features of one token, which have no factors any more.
 func (a Activations) round(x []float32) {
-	largest := float32(0)
-	for _, v := range x {
-		largest = max(largest, float32(math.Abs(float64(v))))
-	}
-	if largest == 0 {
+	most := largest(x)
+	if most == 0 {
 		return
 	}
 	if a.format == ActivationsFP8.format {
-		scale := activationScale(largest, packed.MaxE4M3)
+		scale := activationScale(most, packed.MaxE4M3)
 		for i, v := range x {
 			x[i] = scale * packed.DecodeE4M3(packed.EncodeE4M3(v/scale))
 		}
 		return
 	}
-	scale := activationScale(largest, int8Top)
+	scale := activationScale(most, int8Top)
 	for i, v := range x {
 		x[i] = scale * round(v/scale)
 	}
+}
+
+// largest returns the largest magnitude, which is NaN if a number is.
+func largest(x []float32) (most float32) {
+	for _, v := range x {
+		most = max(most, float32(math.Abs(float64(v))))
+	}
+	return most
 }
 
 // activationScale returns the scale with which the largest number becomes top.

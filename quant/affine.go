@@ -181,7 +181,7 @@ func (s *affineScales) round(w []float32, rows, cols int, importance []float64) 
 			x[i] = float64(w[first+i])
 		}
 		if !s.choose(row, col/size, x, importance[col:col+size]) {
-			return nil, fmt.Errorf("row %d: the scale of columns %d to %d does not fit in 16 bits", row, col, col+size-1)
+			return nil, scaleTooLarge(row, col, size)
 		}
 		g, _, _ := s.grid(row, col/size)
 		for i, weight := range x {

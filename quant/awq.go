@@ -101,24 +101,28 @@ func withFactors(plain packed.Matrix, factors []float32) (packed.Matrix, error) 
 // factors returns the inverse scale of each column, a binary16 number. w has rows of all modules
 // that read the input.
 func (a AWQ) factors(w []float32, f *obs.Factor) []float32 {
-	cols := f.Cols()
-	inputs, weights := inputSizes(f.MeanSquares()), a.weightSizes(w, cols)
-	best := make([]float32, cols)
-	for j := range best {
-		best[j] = 1
-	}
-	least := a.outputError(w, best, f.Gram())
-	logs, factors := make([]float64, cols), make([]float32, cols)
-	for k := range awqExponents {
-		alpha := float64(k) / awqExponents
+	stored := func(x float64) float32 { return float16.DecodeF16(float16.EncodeF16(float32(x))) }
+	errorOf := func(factors []float32) float64 { return a.outputError(w, factors, f.Gram()) }
+	return bestFactors(inputSizes(f.MeanSquares()), a.weightSizes(w, f.Cols()), awqExponents, awqExponents, stored, errorOf)
+}
+
+// bestFactors returns the inverses of the scales x^α / w^(1-α) with the least error, for the first
+// n values of α = 0, 1/steps, 2/steps, …, or ones if these are no worse. inputs and weights have
+// the logarithms of x and w for each column, and stored rounds a factor.
+func bestFactors(inputs, weights []float64, n, steps int, stored func(float64) float32, errorOf func(factors []float32) float64) []float32 {
+	best := slices.Repeat([]float32{1}, len(inputs))
+	least := errorOf(best)
+	logs, factors := make([]float64, len(inputs)), make([]float32, len(inputs))
+	for k := range n {
+		alpha := float64(k) / float64(steps)
 		for j := range logs {
 			logs[j] = float64(alpha*inputs[j]) - float64((1-alpha)*weights[j])
 		}
 		middle := (slices.Min(logs) + slices.Max(logs)) / 2 // becomes 1, so that all fit in binary16
 		for j, v := range logs {
-			factors[j] = float16.DecodeF16(float16.EncodeF16(float32(exact.Exp(middle - v))))
+			factors[j] = stored(exact.Exp(middle - v))
 		}
-		if e := a.outputError(w, factors, f.Gram()); e < least {
+		if e := errorOf(factors); e < least {
 			least = e
 			copy(best, factors)
 		}

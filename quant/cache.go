@@ -117,18 +117,14 @@ func (c Cache) mix(x []float32) {
 // no better scales: there is no time for that while a text is read.
 var cacheBlocks = map[packed.GGMLType]func(*[cacheBlock]float32){
 	packed.Q8_0: func(x *[cacheBlock]float32) {
-		peak := float32(0)
-		for _, v := range x {
-			peak = max(peak, v, -v)
-		}
-		cacheGrid(x, peak/127, 0, 0, func(v float32) float32 { return float32(math.Round(float64(v))) })
+		cacheGrid(x, largest(x[:])/127, 0, 0, func(v float32) float32 { return float32(math.Round(float64(v))) })
 	},
 	packed.Q4_0: func(x *[cacheBlock]float32) { cacheSigned(x, 8) },
 	packed.Q5_0: func(x *[cacheBlock]float32) { cacheSigned(x, 16) },
 	packed.Q4_1: func(x *[cacheBlock]float32) { cacheAffine(x, 15) },
 	packed.Q5_1: func(x *[cacheBlock]float32) { cacheAffine(x, 31) },
 	packed.IQ4NL: func(x *[cacheBlock]float32) {
-		scale := extreme(x) / float32(packed.IQ4NLValues[0])
+		scale := peakOf(x[:]) / float32(packed.IQ4NLValues[0])
 		if scale == 0 {
 			*x = [cacheBlock]float32{}
 			return
@@ -152,20 +148,9 @@ var cacheBlocks = map[packed.GGMLType]func(*[cacheBlock]float32){
 	},
 }
 
-// extreme returns the number of the greatest magnitude, the first of equal ones.
-func extreme(x *[cacheBlock]float32) (most float32) {
-	peak := float32(0)
-	for _, v := range x {
-		if a := max(v, -v); a > peak {
-			peak, most = a, v
-		}
-	}
-	return most
-}
-
 // cacheSigned rounds to the integers from -n to n-1, of which -n stands for the extreme.
 func cacheSigned(x *[cacheBlock]float32, n float32) {
-	cacheGrid(x, extreme(x)/-n, 0, 0, func(v float32) float32 { return min(2*n-1, float32(int32(v+n+0.5))) - n })
+	cacheGrid(x, peakOf(x[:])/-n, 0, 0, func(v float32) float32 { return min(2*n-1, float32(int32(v+n+0.5))) - n })
 }
 
 // cacheAffine rounds to the integers from 0 to top, which span the numbers from the least to the
@@ -204,7 +189,7 @@ func nearestCode(v float32) float32 {
 // cacheFloats rounds to mantissas of so many bits, sign included, that share the exponent of the
 // largest number: as [BFP], but without a search for a better exponent.
 func cacheFloats(x *[cacheBlock]float32, bits int) {
-	_, exponent := math.Frexp(float64(extreme(x)))
+	_, exponent := math.Frexp(float64(peakOf(x[:])))
 	unit, top := math.Ldexp(1, exponent+1-bits), float64(int(1)<<(bits-1)-1)
 	for i, v := range x {
 		x[i] = float32(min(max(math.RoundToEven(float64(v)/unit), -top), top) * unit)

@@ -1,8 +1,6 @@
 package quant
 
 import (
-	"fmt"
-
 	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/obs"
 	"github.com/paretopress/paretopress/internal/packed"
@@ -137,7 +135,7 @@ func (d *descent) chooseAll(importance []float64) error {
 				x[i] = float64(d.w.Data[(row/width*d.cols+first+i)*width+row%width])
 			}
 			if !d.choose(row, first/d.block, x[:last-first], importance[first:last]) {
-				return fmt.Errorf("row %d: the scale of columns %d to %d does not fit in 16 bits", row, first, last-1)
+				return scaleTooLarge(row, first, last-first)
 			}
 			for part := first / d.part; part*d.part < last; part++ {
 				d.load(row, part)

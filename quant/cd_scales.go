@@ -225,7 +225,6 @@ func (s *blockScales) pack(k *kernel.Panels) (packed.Matrix, error) {
 	codes := make([]float32, k.Rows*k.Cols)
 	kernel.RowMajor(codes, k.Data, k.Rows, k.Cols)
 	var out packed.GGMLBlock
-	writer := blockQuantizer{form: s.form}
 	for i := range s.all {
 		from := &s.all[i]
 		b := ggmlBlock{scale: from.scale, offset: from.offset}
@@ -235,7 +234,7 @@ func (s *blockScales) pack(k *kernel.Panels) (packed.Matrix, error) {
 		for j, c := range codes[i*t.Block():][:t.Block()] {
 			out.Codes[j] = s.form.code(float64(c))
 		}
-		writer.pack(data[i*t.BlockBytes():], &out, &b)
+		s.form.pack(data[i*t.BlockBytes():], &out, &b)
 	}
 	return packed.NewGGML(t, k.Rows, k.Cols, data)
 }

@@ -1,8 +1,6 @@
 package quant
 
 import (
-	"fmt"
-
 	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/obs"
 	"github.com/paretopress/paretopress/internal/packed"
@@ -60,7 +58,7 @@ func (q *codebookQuantizer) rtn(w []float32) {
 // row.
 func (q *codebookQuantizer) choose(b *packed.CodebookBlock, row, first int) {
 	if !q.scales.choose(b, q.x[:], q.importance[first:first+superSize]) && q.err == nil {
-		q.err = fmt.Errorf("row %d: the scale of columns %d to %d does not fit in 16 bits", row, first, first+superSize-1)
+		q.err = scaleTooLarge(row, first, superSize)
 	}
 }
 

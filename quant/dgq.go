@@ -48,10 +48,7 @@ func (d DGQ) Bytes(rows, cols int) int64 { return d.layout.DualGrainedBytes(rows
 // module's Hessian. It returns an error if a weight is not finite, a scale does not fit in
 // binary16, or f is missing or of another width.
 func (d DGQ) Build(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix, error) {
-	if err := calibrated(f, cols); err != nil {
-		return nil, fmt.Errorf("quant: %v: %w", d, err)
-	}
-	if err := obs.Finite(w, cols); err != nil {
+	if err := checkCalibrated(w, cols, f); err != nil {
 		return nil, fmt.Errorf("quant: %v: %w", d, err)
 	}
 	importance := conditional(f.InverseDiag())

@@ -3,7 +3,6 @@ package quant
 import (
 	"encoding/binary"
 	"fmt"
-	"math"
 
 	"github.com/paretopress/paretopress/internal/float16"
 	"github.com/paretopress/paretopress/internal/obs"
@@ -60,15 +59,12 @@ func roundFP8(w []float32, rows, cols int, top float32, encode func(float32) uin
 	codes, scales = make([]byte, rows*cols), make([]byte, 2*rows)
 	for i := range rows {
 		row := w[i*cols:][:cols]
-		largest := float32(0)
-		for _, x := range row {
-			largest = max(largest, float32(math.Abs(float64(x))))
-		}
-		h := float16.EncodeBF16(largest / top)
-		if largest == 0 {
+		most := largest(row)
+		h := float16.EncodeBF16(most / top)
+		if most == 0 {
 			h = float16.EncodeBF16(1)
 		} else if h == 0 {
-			return nil, nil, fmt.Errorf("row %d: its scale, for weights up to %v, is below every bfloat16 number", i, largest)
+			return nil, nil, fmt.Errorf("row %d: its scale, for weights up to %v, is below every bfloat16 number", i, most)
 		}
 		binary.LittleEndian.PutUint16(scales[2*i:], h)
 		scale := float16.DecodeBF16(h)

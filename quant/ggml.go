@@ -1,7 +1,7 @@
 package quant
 
 import (
-	"fmt"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/obs"
@@ -31,13 +31,7 @@ type blockQuantizer struct {
 }
 
 // equal returns equal importances for all columns, for use without calibration.
-func equal(cols int) []float64 {
-	out := make([]float64, cols)
-	for j := range out {
-		out[j] = 1
-	}
-	return out
-}
+func equal(cols int) []float64 { return slices.Repeat([]float64{1}, cols) }
 
 // meanSquares returns importances proportional to the diagonal of the Hessian, with a minimum of a
 // millionth of their mean. So columns whose inputs were always 0 still have a best rounding.
@@ -61,7 +55,7 @@ func meanSquares(f *obs.Factor) []float64 {
 // a row.
 func (q *blockQuantizer) choose(b *ggmlBlock, row, first int) {
 	if !q.form.choose(b, q.x[:q.size], q.importance[first:first+q.size]) && q.err == nil {
-		q.err = fmt.Errorf("row %d: the scale of columns %d to %d does not fit in 16 bits", row, first, first+q.size-1)
+		q.err = scaleTooLarge(row, first, q.size)
 	}
 }
 
@@ -99,7 +93,7 @@ func (q *blockQuantizer) rtnBlock(dst []byte, w []float32, row, first int, b *gg
 	for i, x := range q.x[:q.size] {
 		out.Codes[i] = q.form.code(b.affine[i/q.form.sub].place(x))
 	}
-	q.pack(dst, out, b)
+	q.form.pack(dst, out, b)
 }
 
 // gptq rounds column by column with error feedback.
@@ -122,16 +116,8 @@ func (q *blockQuantizer) Begin(w *kernel.Panels, first, _ int) {
 		q.packBlock(first - q.size)
 	}
 	for row := range q.rows {
-		q.gather(w, row, first, q.size)
+		gather(q.x[:q.size], w, row, first)
 		q.choose(&q.chosen[row], row, first)
-	}
-}
-
-// gather sets q.x to the n weights of a row from column first on.
-func (q *blockQuantizer) gather(w *kernel.Panels, row, first, n int) {
-	src := w.Data[row/width*width*q.cols+first*width+row%width:]
-	for i := range n {
-		q.x[i] = float64(src[i*width])
 	}
 }
 
@@ -147,7 +133,7 @@ func (q *blockQuantizer) BeginPart(w *kernel.Panels, row, n, first, _ int) {
 	}
 	sub := q.form.sub
 	for i := row; i < row+n; i++ {
-		q.gather(w, i, first, sub)
+		gather(q.x[:sub], w, i, first)
 		q.form.rechoose(&q.chosen[i], at/sub, q.x[:sub], q.importance[first:first+sub])
 	}
 }
@@ -172,15 +158,15 @@ func (q *blockQuantizer) packBlock(first int) {
 		for i := range q.size {
 			out.Codes[i] = codes[i*width]
 		}
-		q.pack(q.data[row*stride+first/q.size*bytes:], &out, &q.chosen[row])
+		q.form.pack(q.data[row*stride+first/q.size*bytes:], &out, &q.chosen[row])
 	}
 }
 
 // pack writes a block.
-func (q *blockQuantizer) pack(dst []byte, out *packed.GGMLBlock, b *ggmlBlock) {
+func (f *form) pack(dst []byte, out *packed.GGMLBlock, b *ggmlBlock) {
 	out.Scale, out.Min = b.scale, b.offset
 	for s := range out.Scales {
-		out.Scales[s], out.Mins[s] = uint8(b.scales[s]+q.form.scale0), uint8(b.mins[s])
+		out.Scales[s], out.Mins[s] = uint8(b.scales[s]+f.scale0), uint8(b.mins[s])
 	}
-	q.form.typ.Pack(dst, out)
+	f.typ.Pack(dst, out)
 }

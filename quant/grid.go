@@ -1,6 +1,8 @@
 package quant
 
 import (
+	"fmt"
+
 	"github.com/paretopress/paretopress/internal/float16"
 	"github.com/paretopress/paretopress/internal/packed"
 )
@@ -43,6 +45,11 @@ func newGrid(l packed.Layout, low, high float32) (g grid, scale uint16, ok bool)
 	}
 	g.low, g.top = -g.zero, top-g.zero
 	return g, scale, true
+}
+
+// scaleTooLarge returns the error for n weights of a row, from column first on, that have no grid.
+func scaleTooLarge(row, first, n int) error {
+	return fmt.Errorf("row %d: the scale of columns %d to %d does not fit in 16 bits", row, first, first+n-1)
 }
 
 // code returns the integer for w, minus the zero point.

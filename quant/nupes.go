@@ -48,10 +48,7 @@ func (n NUPES) Bytes(rows, cols int) int64 { return n.layout.SharedCodebookBytes
 // weight is not finite or does not fit in binary16, or f, the factor of the module's Hessian, is
 // missing or of another width.
 func (n NUPES) Build(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix, error) {
-	if err := calibrated(f, cols); err != nil {
-		return nil, fmt.Errorf("quant: %v: %w", n, err)
-	}
-	if err := obs.Finite(w, cols); err != nil {
+	if err := checkCalibrated(w, cols, f); err != nil {
 		return nil, fmt.Errorf("quant: %v: %w", n, err)
 	}
 	sample := sampleRows([]obs.Weights{matrix{w, cols}}, cols, nupesRows)

@@ -152,7 +152,7 @@ func (g OnGrid) groups(w []float32, rows, cols int) (packed.Matrix, error) {
 			}
 			stray, scale, ok := newGrid(l, min(slices.Min(x), 0), max(slices.Max(x), 0))
 			if !ok {
-				return nil, fmt.Errorf("row %d: the scale of columns %d to %d does not fit in 16 bits", row, first, first+len(x)-1)
+				return nil, scaleTooLarge(row, first, len(x))
 			}
 			for _, v := range x {
 				codes = append(codes, uint8(stray.code(v)+stray.zero))

@@ -71,7 +71,7 @@ func (f *gridFinder) find(x []float32) bool {
 	return f.divide(x, near) && f.store(x, float16.EncodeF16(float32(near)))
 }
 
-// peakOf returns the weight with the largest magnitude.
+// peakOf returns the weight with the largest magnitude, the first of equal ones.
 func peakOf(x []float32) (peak float32) {
 	size := 0.0
 	for _, v := range x {

@@ -1,8 +1,6 @@
 package quant
 
 import (
-	"fmt"
-
 	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/obs"
 	"github.com/paretopress/paretopress/internal/packed"
@@ -82,7 +80,7 @@ func (q *quantizer) Begin(w *kernel.Panels, first, last int) {
 			g, scale, ok := q.newGrid(low[i-row], high[i-row])
 			if !ok {
 				if q.err == nil {
-					q.err = fmt.Errorf("row %d: the scale of columns %d to %d does not fit in 16 bits", i, first, last-1)
+					q.err = scaleTooLarge(i, first, last-first)
 				}
 				g.scale = 1 // the result is not used
 			}
@@ -108,9 +106,9 @@ func (q *quantizer) Round(dst, x []float32, row, col int) {
 }
 
 // pack returns the stored form.
-func (q *quantizer) pack(s Spec) (packed.Matrix, error) {
+func (q *quantizer) pack() (packed.Matrix, error) {
 	if q.err != nil {
-		return nil, fmt.Errorf("quant: %v: %w", s, q.err)
+		return nil, q.err
 	}
 	codes := make([]uint8, q.rows*q.cols)
 	kernel.RowMajor(codes, q.codes, q.rows, q.cols)

@@ -46,10 +46,7 @@ func (r ROAST) Bytes(rows, cols int) int64 {
 // Build compresses w (rows x cols, row-major), which it does not change. It returns an error if a
 // weight is not finite, or f is missing or has another width.
 func (r ROAST) Build(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix, error) {
-	if err := obs.Finite(w, cols); err != nil {
-		return nil, fmt.Errorf("quant: %v: %w", r, err)
-	}
-	if err := calibrated(f, cols); err != nil {
+	if err := checkCalibrated(w, cols, f); err != nil {
 		return nil, fmt.Errorf("quant: %v: %w", r, err)
 	}
 	n := packed.StoredTiles(rows, cols, r.share)

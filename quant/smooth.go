@@ -55,10 +55,7 @@ func (Smooth) Layout() (packed.Layout, bool) { return layoutInt8, true }
 // module's Hessian. It returns an error if a weight is not finite, a scale does not fit in
 // binary16, or f is missing or of another width.
 func (s Smooth) Build(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix, error) {
-	if err := calibrated(f, cols); err != nil {
-		return nil, fmt.Errorf("quant: %v: %w", s, err)
-	}
-	if err := obs.Finite(w, cols); err != nil {
+	if err := checkCalibrated(w, cols, f); err != nil {
 		return nil, fmt.Errorf("quant: %v: %w", s, err)
 	}
 	factors := slices.Repeat([]float32{1}, cols)
@@ -84,24 +81,8 @@ func smoothFactors(w []float32, squares []float64) []float32 {
 	for j, v := range weights {
 		weights[j] = exact.Log(max(v/max(largest, math.SmallestNonzeroFloat32), awqLeast))
 	}
-	best := slices.Repeat([]float32{1}, cols)
-	least := smoothError(w, best, squares)
-	logs, factors := make([]float64, cols), make([]float32, cols)
-	for k := range smoothExponents {
-		alpha := float64(k) / (smoothExponents - 1)
-		for j := range logs {
-			logs[j] = float64(alpha*inputs[j]) - float64((1-alpha)*weights[j])
-		}
-		middle := (slices.Min(logs) + slices.Max(logs)) / 2 // becomes 1, so that all fit in binary16
-		for j, v := range logs {
-			factors[j] = powerOf2(exact.Exp(middle - v))
-		}
-		if e := smoothError(w, factors, squares); e < least {
-			least = e
-			copy(best, factors)
-		}
-	}
-	return best
+	errorOf := func(factors []float32) float64 { return smoothError(w, factors, squares) }
+	return bestFactors(inputs, weights, smoothExponents, smoothExponents-1, powerOf2, errorOf)
 }
 
 // powerOf2 returns the power of 2 whose logarithm is nearest to x's, which is positive.

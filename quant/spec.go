@@ -193,25 +193,26 @@ func (s Spec) Build(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix, 
 	if s.calibrated() && f.Cols() != cols {
 		return nil, fmt.Errorf("quant: %v: the Hessian has %d columns, the weights have %d", s, f.Cols(), cols)
 	}
+	p, err := s.build(w, rows, cols, f)
+	if err != nil {
+		return nil, fmt.Errorf("quant: %v: %w", s, err)
+	}
+	return p, nil
+}
+
+// build is Build for arguments that it has checked.
+func (s Spec) build(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix, error) {
 	switch {
 	case s.method == ActOrder, s.method == CD:
 		passes := cdPasses(f.Edition())
 		if s.method == ActOrder || f.SweepOnly { // how the descent begins
 			passes = 0
 		}
-		p, err := s.descend(w, rows, cols, f, passes)
-		if err != nil {
-			return nil, fmt.Errorf("quant: %v: %w", s, err)
-		}
-		return p, nil
+		return s.descend(w, rows, cols, f, passes)
 	case s.ggml != 0:
 		return s.blocks(w, rows, cols, f)
 	case s.method == FP8:
-		p, err := buildFP8(w, rows, cols)
-		if err != nil {
-			return nil, fmt.Errorf("quant: %v: %w", s, err)
-		}
-		return p, nil
+		return buildFP8(w, rows, cols)
 	}
 	q := newQuantizer(s.layout, w, rows, cols)
 	if s.method == INT8 {
@@ -222,7 +223,7 @@ func (s Spec) Build(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix, 
 	} else {
 		q.gptq(f, q)
 	}
-	return q.pack(s)
+	return q.pack()
 }
 
 // blocks builds the levels of ggml types.
@@ -238,7 +239,7 @@ func (s Spec) blocks(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix,
 		data, err = roundBlocks(s.ggml, w, rows, cols, equal(cols), nil, false)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("quant: %v: %w", s, err)
+		return nil, err
 	}
 	return packed.NewGGML(s.ggml, rows, cols, data)
 }

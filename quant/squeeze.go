@@ -117,10 +117,7 @@ type clustering struct {
 
 // newClustering checks a matrix for a level with codebooks.
 func newClustering(bits int, w []float32, rows, cols int, f *obs.Factor) (*clustering, error) {
-	if err := calibrated(f, cols); err != nil {
-		return nil, err
-	}
-	if err := obs.Finite(w, cols); err != nil {
+	if err := checkCalibrated(w, cols, f); err != nil {
 		return nil, err
 	}
 	for i, v := range w {
@@ -131,15 +128,16 @@ func newClustering(bits int, w []float32, rows, cols int, f *obs.Factor) (*clust
 	return &clustering{w: w, rows: rows, cols: cols, bits: bits, books: make([]uint16, rows<<bits), numbers: make([]float32, rows<<bits)}, nil
 }
 
-// calibrated returns an error unless f is a factor for modules of cols columns.
-func calibrated(f *obs.Factor, cols int) error {
+// checkCalibrated returns an error unless f is a factor for modules of cols columns, and all
+// weights are finite.
+func checkCalibrated(w []float32, cols int, f *obs.Factor) error {
 	if f == nil {
 		return errors.New("it needs calibration")
 	}
 	if f.Cols() != cols {
 		return fmt.Errorf("the Hessian has %d columns, the weights have %d", f.Cols(), cols)
 	}
-	return nil
+	return obs.Finite(w, cols)
 }
 
 // cluster finds the codebook of each row by k-means, weighted by the importance of the columns. The
