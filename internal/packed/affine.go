@@ -99,10 +99,8 @@ func NewAffine(rows, cols int, l AffineLayout, codes, scales, biases []byte) (*A
 		if want := 2 * rows * (cols / l.Group); len(numbers) != want {
 			return nil, fmt.Errorf("packed: %d x %d weights in layout %v have %d bytes of scales or biases, want %d", rows, cols, l, len(numbers), want)
 		}
-		for at := 0; at < len(numbers); at += 2 {
-			if x := l.Decode(binary.LittleEndian.Uint16(numbers[at:])); x-x != 0 {
-				return nil, fmt.Errorf("packed: the scale or bias of group %d in layout %v is NaN or infinite", at/2, l)
-			}
+		if at := notFinite16(numbers, l.BF16); at >= 0 {
+			return nil, fmt.Errorf("packed: the scale or bias of group %d in layout %v is NaN or infinite", at, l)
 		}
 	}
 	return &Affine{codes: c, layout: l, scales: scales, biases: biases}, nil

@@ -98,14 +98,8 @@ func NewBitmask(rows, cols int, bf16 bool, mask, values []byte) (*Bitmask, error
 	if len(values) != 2*nnz {
 		return nil, fmt.Errorf("packed: bitmask with %d bits set has %d bytes of values, want %d", nnz, len(values), 2*nnz)
 	}
-	exponent := uint16(0x7c00)
-	if bf16 {
-		exponent = 0x7f80
-	}
-	for i := 0; i < len(values); i += 2 {
-		if binary.LittleEndian.Uint16(values[i:])&exponent == exponent {
-			return nil, fmt.Errorf("packed: value %d of a bitmask is NaN or infinite", i/2)
-		}
+	if at := notFinite16(values, bf16); at >= 0 {
+		return nil, fmt.Errorf("packed: value %d of a bitmask is NaN or infinite", at)
 	}
 	return b, nil
 }

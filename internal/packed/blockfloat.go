@@ -35,10 +35,7 @@ func PackBlockFloat(rows, cols int, l Layout, codes, exponents []uint8) (*BlockF
 
 // newBlockFloat returns a matrix with the given stored parts, which it keeps.
 func newBlockFloat(rows, cols int, l Layout, data, exponents []byte) (*BlockFloat, error) {
-	if err := l.Check(); err != nil {
-		return nil, err
-	}
-	c, err := newCodes(rows, cols, l.Bits, data)
+	c, err := l.newCodes(rows, cols, data)
 	if err != nil {
 		return nil, err
 	}

@@ -11,9 +11,10 @@ import (
 // significant bits first, but each row starts at a byte: the code in column j has bits j·b to
 // j·b+b-1 of its row.
 type codes struct {
-	rows, cols, bits int
-	stride           int // bytes of a row
-	data             []byte
+	whole
+	bits   int
+	stride int // bytes of a row
+	data   []byte
 }
 
 // codesBytes returns the size of the codes of a rows x cols matrix.
@@ -31,7 +32,15 @@ func newCodes(rows, cols, bits int, data []byte) (codes, error) {
 	if len(data) != n {
 		return codes{}, fmt.Errorf("packed: %d x %d integers of %d bits have %d bytes, want %d", rows, cols, bits, len(data), n)
 	}
-	return codes{rows: rows, cols: cols, bits: bits, stride: n / rows, data: data}, nil
+	return codes{whole: whole{rows, cols}, bits: bits, stride: n / rows, data: data}, nil
+}
+
+// newCodes is like the function of that name, for a layout that it checks first.
+func (l Layout) newCodes(rows, cols int, data []byte) (codes, error) {
+	if err := l.Check(); err != nil {
+		return codes{}, err
+	}
+	return newCodes(rows, cols, l.Bits, data)
 }
 
 // packCodes packs integers, rows x cols and row-major.
@@ -63,12 +72,6 @@ func packBits(dst []byte, codes []uint8, b int) {
 		dst[at] = byte(acc)
 	}
 }
-
-// Shape returns the numbers of rows and columns.
-func (c *codes) Shape() (rows, cols int) { return c.rows, c.cols }
-
-// NNZ returns the number of weights, all of which are stored.
-func (c *codes) NNZ() int64 { return int64(c.rows) * int64(c.cols) }
 
 // part returns the codes as they are stored.
 func (c *codes) part() Part {

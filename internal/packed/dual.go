@@ -42,10 +42,7 @@ func PackDualGrained(rows, cols int, l Layout, codes, multiples, zeros []uint8, 
 
 // newDualGrained returns a matrix with the given stored parts, which it keeps.
 func newDualGrained(rows, cols int, l Layout, data, grids, scales []byte) (*DualGrained, error) {
-	if err := l.Check(); err != nil {
-		return nil, err
-	}
-	c, err := newCodes(rows, cols, l.Bits, data)
+	c, err := l.newCodes(rows, cols, data)
 	if err != nil {
 		return nil, err
 	}

@@ -71,7 +71,7 @@ var valuesE4M3 = func() (v [256]float32) {
 // FP8 is a matrix of FP8 E4M3 numbers with a bfloat16 scale for each row; a weight is
 // scale · value, which is exact in float32.
 type FP8 struct {
-	rows, cols    int
+	whole
 	codes, scales []byte
 }
 
@@ -94,22 +94,14 @@ func NewFP8(rows, cols int, codes, scales []byte) (*FP8, error) {
 			return nil, fmt.Errorf("packed: weight in row %d, column %d of a matrix in fp8 is NaN", i/cols, i%cols)
 		}
 	}
-	for i := 0; i < len(scales); i += 2 {
-		if binary.LittleEndian.Uint16(scales[i:])&0x7f80 == 0x7f80 {
-			return nil, fmt.Errorf("packed: scale %d of a matrix in fp8 is NaN or infinite", i/2)
-		}
+	if at := notFinite16(scales, true); at >= 0 {
+		return nil, fmt.Errorf("packed: scale %d of a matrix in fp8 is NaN or infinite", at)
 	}
-	return &FP8{rows: rows, cols: cols, codes: codes, scales: scales}, nil
+	return &FP8{whole: whole{rows, cols}, codes: codes, scales: scales}, nil
 }
-
-// Shape returns the numbers of rows and columns.
-func (f *FP8) Shape() (rows, cols int) { return f.rows, f.cols }
 
 // Bytes returns the number of bytes of codes and scales.
 func (f *FP8) Bytes() int64 { return FP8Bytes(f.rows, f.cols) }
-
-// NNZ returns the number of weights, all of which are stored.
-func (f *FP8) NNZ() int64 { return int64(f.rows) * int64(f.cols) }
 
 // formatFP8 is the format of an FP8 matrix.
 const formatFP8 = "fp8-e4m3"

@@ -11,10 +11,10 @@ import (
 
 // GGML is a matrix in blocks of a ggml type, row after row as in a GGUF file.
 type GGML struct {
-	t          GGMLType
-	rows, cols int
-	stride     int // bytes of a row
-	data       []byte
+	whole
+	t      GGMLType
+	stride int // bytes of a row
+	data   []byte
 }
 
 // NewGGML returns a matrix with the given blocks, which it keeps. It returns an error unless cols
@@ -38,7 +38,7 @@ func NewGGML(t GGMLType, rows, cols int, data []byte) (*GGML, error) {
 			return nil, fmt.Errorf("packed: block %d of a matrix in %v has a NaN or an infinity", at/size, t)
 		}
 	}
-	return &GGML{t: t, rows: rows, cols: cols, stride: cols / t.Block() * size, data: data}, nil
+	return &GGML{whole: whole{rows, cols}, t: t, stride: cols / t.Block() * size, data: data}, nil
 }
 
 // Type returns the type of the blocks.
@@ -47,14 +47,8 @@ func (g *GGML) Type() GGMLType { return g.t }
 // Data returns the blocks, row after row. It must not be changed.
 func (g *GGML) Data() []byte { return g.data }
 
-// Shape returns the numbers of rows and columns.
-func (g *GGML) Shape() (rows, cols int) { return g.rows, g.cols }
-
 // Bytes returns the number of bytes of the blocks.
 func (g *GGML) Bytes() int64 { return int64(len(g.data)) }
-
-// NNZ returns the number of weights, all of which are stored.
-func (g *GGML) NNZ() int64 { return int64(g.rows) * int64(g.cols) }
 
 // Format returns "ggml-" and the name of the type.
 func (g *GGML) Format() string { return "ggml-" + g.t.String() }

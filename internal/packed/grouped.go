@@ -89,10 +89,7 @@ type Grouped struct {
 // symmetric layout. It returns an error unless their lengths match the shape and the layout, and
 // every scale is finite.
 func NewGrouped(rows, cols int, l Layout, codes, scales, zeros []byte) (*Grouped, error) {
-	if err := l.Check(); err != nil {
-		return nil, err
-	}
-	c, err := newCodes(rows, cols, l.Bits, codes)
+	c, err := l.newCodes(rows, cols, codes)
 	if err != nil {
 		return nil, err
 	}
@@ -108,9 +105,16 @@ func NewGrouped(rows, cols int, l Layout, codes, scales, zeros []byte) (*Grouped
 
 // notFinite returns the index of the first of some little-endian binary16 numbers that is NaN or
 // infinite, and -1 if none is.
-func notFinite(halves []byte) int {
+func notFinite(halves []byte) int { return notFinite16(halves, false) }
+
+// notFinite16 is notFinite for numbers that may be of bfloat16.
+func notFinite16(halves []byte, bf16 bool) int {
+	exponent := uint16(0x7c00)
+	if bf16 {
+		exponent = 0x7f80
+	}
 	for i := 0; i < len(halves); i += 2 {
-		if binary.LittleEndian.Uint16(halves[i:])&0x7c00 == 0x7c00 {
+		if binary.LittleEndian.Uint16(halves[i:])&exponent == exponent {
 			return i / 2
 		}
 	}

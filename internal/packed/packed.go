@@ -82,85 +82,55 @@ func take(format string, parts []Part, name, typ string) (data []byte, rest []Pa
 // formOf returns the names and types of the parts of a form, and how a matrix is made of their data.
 func formOf(format string, rows, cols int) (parts []Part, build func(d [][]byte) (Matrix, error), err error) {
 	codes, scales, zeros := Part{Name: "codes", Type: "U8"}, Part{Name: "scales", Type: "F16"}, Part{Name: "zeros", Type: "U8"}
+	rowScales := Part{Name: "scales", Type: "BF16"}
 	name, rest, _ := strings.Cut(format, "-")
-	switch name {
-	case "bitmask":
+	l, isLayout := parseLayout(rest)
+	switch {
+	case name == "bitmask" && (rest == "f16" || rest == "bf16"):
 		bf16 := rest == "bf16"
-		if !bf16 && rest != "f16" {
-			break
-		}
 		return []Part{{Name: "bitmask", Type: "U8"}, {Name: "values", Type: valueType(bf16)}}, func(d [][]byte) (Matrix, error) {
 			return packed(NewBitmask(rows, cols, bf16, d[0], d[1]))
 		}, nil
-	case "fp8":
-		switch parts = []Part{codes, {Name: "scales", Type: "BF16"}}; format {
-		case formatFP8:
-			return parts, func(d [][]byte) (Matrix, error) { return packed(NewFP8(rows, cols, d[0], d[1])) }, nil
-		case formatE5M2:
-			return parts, func(d [][]byte) (Matrix, error) { return packed(NewE5M2(rows, cols, d[0], d[1])) }, nil
-		}
-	case "grouped":
-		l, ok := parseLayout(rest)
-		if !ok {
-			break
-		}
-		if l.Symmetric {
-			return []Part{codes, scales}, func(d [][]byte) (Matrix, error) { return packed(NewGrouped(rows, cols, l, d[0], d[1], nil)) }, nil
-		}
+	case format == formatFP8:
+		return []Part{codes, rowScales}, func(d [][]byte) (Matrix, error) { return packed(NewFP8(rows, cols, d[0], d[1])) }, nil
+	case format == formatE5M2:
+		return []Part{codes, rowScales}, func(d [][]byte) (Matrix, error) { return packed(NewE5M2(rows, cols, d[0], d[1])) }, nil
+	case name == "grouped" && isLayout && l.Symmetric:
+		return []Part{codes, scales}, func(d [][]byte) (Matrix, error) { return packed(NewGrouped(rows, cols, l, d[0], d[1], nil)) }, nil
+	case name == "grouped" && isLayout:
 		return []Part{codes, scales, zeros}, func(d [][]byte) (Matrix, error) { return packed(NewGrouped(rows, cols, l, d[0], d[1], d[2])) }, nil
-	case formatAffine:
-		l, ok := ParseAffineLayout(rest)
-		if !ok {
-			break
-		}
-		return []Part{codes, {Name: "scales", Type: l.Type()}, {Name: "biases", Type: l.Type()}}, func(d [][]byte) (Matrix, error) {
-			return packed(NewAffine(rows, cols, l, d[0], d[1], d[2]))
-		}, nil
-	case formatBlockFloat:
-		l, ok := parseLayout(rest)
-		if !ok || !l.Symmetric {
-			break
-		}
+	case name == formatBlockFloat && isLayout && l.Symmetric:
 		return []Part{codes, {Name: "exponents", Type: "U8"}}, func(d [][]byte) (Matrix, error) { return packed(newBlockFloat(rows, cols, l, d[0], d[1])) }, nil
-	case formatShared:
-		l, ok := parseLayout(rest)
-		if !ok || l.Symmetric {
-			break
-		}
+	case name == formatShared && isLayout && !l.Symmetric:
 		return []Part{codes, scales, {Name: "codebook", Type: "F16"}}, func(d [][]byte) (Matrix, error) {
 			return packed(newSharedCodebook(rows, cols, l, d[0], d[1], d[2]))
 		}, nil
-	case formatDualGrained:
-		l, ok := parseLayout(rest)
-		if !ok || l.Symmetric {
-			break
-		}
+	case name == formatDualGrained && isLayout && !l.Symmetric:
 		return []Part{codes, {Name: "grids", Type: "U8"}, scales}, func(d [][]byte) (Matrix, error) { return packed(newDualGrained(rows, cols, l, d[0], d[1], d[2])) }, nil
-	case formatCodebook:
-		bits, ok := parseBits(rest)
-		if !ok {
-			break
+	case name == formatAffine:
+		if l, ok := ParseAffineLayout(rest); ok {
+			return []Part{codes, {Name: "scales", Type: l.Type()}, {Name: "biases", Type: l.Type()}}, func(d [][]byte) (Matrix, error) {
+				return packed(NewAffine(rows, cols, l, d[0], d[1], d[2]))
+			}, nil
 		}
-		return []Part{codes, {Name: "codebooks", Type: "F16"}}, func(d [][]byte) (Matrix, error) { return packed(newCodebook(rows, cols, bits, d[0], d[1])) }, nil
-	case formatSharedTiles:
-		share, ok := parseShare(rest)
-		if !ok {
-			break
+	case name == formatCodebook:
+		if bits, ok := parseBits(rest); ok {
+			return []Part{codes, {Name: "codebooks", Type: "F16"}}, func(d [][]byte) (Matrix, error) { return packed(newCodebook(rows, cols, bits, d[0], d[1])) }, nil
 		}
-		return []Part{{Name: "store", Type: "F16"}}, func(d [][]byte) (Matrix, error) { return packed(newSharedTiles(rows, cols, share, d[0])) }, nil
-	case formatBitsAndBytes:
-		if _, ok := FourBitTable(rest); !ok {
-			break
+	case name == formatSharedTiles:
+		if share, ok := parseShare(rest); ok {
+			return []Part{{Name: "store", Type: "F16"}}, func(d [][]byte) (Matrix, error) { return packed(newSharedTiles(rows, cols, share, d[0])) }, nil
 		}
-		return []Part{codes, {Name: "scales", Type: "U8"}, {Name: "nested", Type: "F32"}}, func(d [][]byte) (Matrix, error) {
-			return packed(NewBitsAndBytes(rest, rows, cols, d[0], d[1], d[2]))
-		}, nil
-	case "ggml":
-		t, ok := ParseGGMLType(rest)
-		if !ok || t.String() != rest { // forms are written one way
-			break
+	case name == formatBitsAndBytes:
+		if _, ok := FourBitTable(rest); ok {
+			return []Part{codes, {Name: "scales", Type: "U8"}, {Name: "nested", Type: "F32"}}, func(d [][]byte) (Matrix, error) {
+				return packed(NewBitsAndBytes(rest, rows, cols, d[0], d[1], d[2]))
+			}, nil
 		}
-		return []Part{{Name: "blocks", Type: "U8"}}, func(d [][]byte) (Matrix, error) { return packed(NewGGML(t, rows, cols, d[0])) }, nil
+	case name == "ggml":
+		if t, ok := ParseGGMLType(rest); ok && t.String() == rest { // forms are written one way
+			return []Part{{Name: "blocks", Type: "U8"}}, func(d [][]byte) (Matrix, error) { return packed(NewGGML(t, rows, cols, d[0])) }, nil
+		}
 	}
 	return nil, nil, fmt.Errorf("packed: unknown form %q of a matrix", format)
 }
@@ -184,6 +154,15 @@ func checkShape(rows, cols int) error {
 	}
 	return nil
 }
+
+// whole is the shape of a matrix that has a number for every weight.
+type whole struct{ rows, cols int }
+
+// Shape returns the numbers of rows and columns.
+func (w whole) Shape() (rows, cols int) { return w.rows, w.cols }
+
+// NNZ returns the number of weights, none of which is pruned.
+func (w whole) NNZ() int64 { return int64(w.rows) * int64(w.cols) }
 
 // parseLayout parses a layout as [Layout.String] writes it: "3b-g64", "3b-gall-sym".
 func parseLayout(s string) (l Layout, ok bool) {

@@ -1,11 +1,8 @@
 package packed
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-
-	"github.com/paretopress/paretopress/internal/float16"
 )
 
 // Scaled is a matrix in another stored form whose columns have a factor each: a weight is the
@@ -40,15 +37,10 @@ func NewScaled(weights Matrix, factors []byte) (*Scaled, error) {
 	if int64(len(factors)) != ScaledBytes(cols) {
 		return nil, fmt.Errorf("packed: factors of %d columns have %d bytes, want %d", cols, len(factors), ScaledBytes(cols))
 	}
-	s := &Scaled{weights: weights, factors: factors, decoded: make([]float32, cols)}
-	for j := range s.decoded {
-		h := binary.LittleEndian.Uint16(factors[2*j:])
-		if h&0x7c00 == 0x7c00 {
-			return nil, fmt.Errorf("packed: the factor of column %d is NaN or infinite", j)
-		}
-		s.decoded[j] = float16.DecodeF16(h)
+	if at := notFinite(factors); at >= 0 {
+		return nil, fmt.Errorf("packed: the factor of column %d is NaN or infinite", at)
 	}
-	return s, nil
+	return &Scaled{weights: weights, factors: factors, decoded: decodeScales(factors)}, nil
 }
 
 // unpackScaled makes a matrix of its parts, in any order; form says how the weights are stored.

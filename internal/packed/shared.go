@@ -33,10 +33,7 @@ func PackSharedCodebook(rows, cols int, l Layout, codes []uint8, scales, book []
 
 // newSharedCodebook returns a matrix with the given stored parts, which it keeps.
 func newSharedCodebook(rows, cols int, l Layout, data, scales, book []byte) (*SharedCodebook, error) {
-	if err := l.Check(); err != nil {
-		return nil, err
-	}
-	c, err := newCodes(rows, cols, l.Bits, data)
+	c, err := l.newCodes(rows, cols, data)
 	if err != nil {
 		return nil, err
 	}
@@ -49,9 +46,7 @@ func newSharedCodebook(rows, cols int, l Layout, data, scales, book []byte) (*Sh
 	if at := notFinite(book); at >= 0 {
 		return nil, fmt.Errorf("packed: number %d of a codebook is NaN or infinite", at)
 	}
-	s := &SharedCodebook{codes: c, layout: Layout{Bits: l.Bits, Group: l.Group}, scales: scales, book: book, numbers: make([]float32, 1<<l.Bits)}
-	kernel.DecodeF16s(s.numbers, book)
-	return s, nil
+	return &SharedCodebook{codes: c, layout: Layout{Bits: l.Bits, Group: l.Group}, scales: scales, book: book, numbers: decodeScales(book)}, nil
 }
 
 // Bytes returns the number of bytes of codes, scales and the codebook.

@@ -12,8 +12,9 @@ import (
 // smaller store: each tile is one of the store's, or that times -1. Which one follows from the tile's
 // number alone and is not stored.
 type SharedTiles struct {
-	rows, cols, share int
-	store             []byte // [tiles][32] binary16
+	whole
+	share int
+	store []byte // [tiles][32] binary16
 }
 
 const (
@@ -63,7 +64,7 @@ func newSharedTiles(rows, cols, share int, store []byte) (*SharedTiles, error) {
 	if at := notFinite(store); at >= 0 {
 		return nil, fmt.Errorf("packed: number %d of shared tiles is NaN or infinite", at)
 	}
-	return &SharedTiles{rows: rows, cols: cols, share: share, store: store}, nil
+	return &SharedTiles{whole: whole{rows, cols}, share: share, store: store}, nil
 }
 
 // parseShare parses the number of tiles that are alike, as in "4".
@@ -72,14 +73,8 @@ func parseShare(s string) (share int, ok bool) {
 	return share, strconv.Itoa(share) == s
 }
 
-// Shape returns the numbers of rows and columns.
-func (t *SharedTiles) Shape() (rows, cols int) { return t.rows, t.cols }
-
 // Bytes returns the number of bytes of the store.
 func (t *SharedTiles) Bytes() int64 { return int64(len(t.store)) }
-
-// NNZ returns the number of weights: each of them stands for a number of the store.
-func (t *SharedTiles) NNZ() int64 { return int64(t.rows) * int64(t.cols) }
 
 // Format returns "tiles-" and the number of tiles that are alike.
 func (t *SharedTiles) Format() string { return fmt.Sprintf("%s-%d", formatSharedTiles, t.share) }
