@@ -6,11 +6,8 @@ package llama
 func (s *Server) Cache(a CacheArgs, _ *None) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m := s.model
-	if m.context != 0 {
-		c.FreeContext(m.context)
-	}
-	m.context, m.size, m.cache = 0, 0, a
+	s.model.freeContext()
+	s.model.cache = a
 	return nil
 }
 

@@ -66,14 +66,12 @@ func (o expertOutputs) addTo(all *[]Contribution) {
 
 // squares returns the squared norm of each row of a node.
 func (x *computer) squares(t tensor) ([]float32, error) {
-	n := t.shape()
-	rows := n[1] * n[2] * n[3]
 	s := newScope(8, 8)
 	defer c.FreeScope(s)
-	a := alias(s, t, rows)
+	a := flat(s, t)
 	sums := c.SumRows(s, c.Mul(s, a, a))
 	if err := x.run(s, 8, sums); err != nil {
 		return nil, err
 	}
-	return read[float32](sums, int(rows), 0), nil
+	return read[float32](sums, int(t.rows()), 0), nil
 }

@@ -31,19 +31,18 @@ func (m *loaded) correct(watch watcher) watcher {
 		return watch
 	}
 	wanted, done := false, map[tensor]bool{}
-	var exact stored
-	var result tensor
+	var exact stored // of the node that is being computed, if that is GELU
 	return func(t tensor, before bool) (bool, error) {
 		if !before {
 			done[t] = true
-			if result != 0 {
+			if exact.tensor != 0 {
 				s := newScope(8, 8)
 				defer c.FreeScope(s)
 				defer exact.free()
-				if err := m.cpu.run(s, 8, c.Copy(s, result, flat(s, t))); err != nil {
+				if err := m.cpu.run(s, 8, c.Copy(s, exact.tensor, flat(s, t))); err != nil {
 					return false, err
 				}
-				result = 0
+				exact = stored{}
 			}
 			if wanted {
 				return watch(t, false)
@@ -57,28 +56,19 @@ func (m *loaded) correct(watch watcher) watcher {
 			}
 		}
 		if isGELU(t) && done[t.source(0)] && (t.source(1) == 0 || done[t.source(1)]) {
-			exact, result, err = m.cpu.gelu(t)
+			exact, err = m.cpu.gelu(t)
 		}
-		return wanted || result != 0 || m.beforeGELU[c.Name(t)], err
+		return wanted || exact.tensor != 0 || m.beforeGELU[c.Name(t)], err
 	}
-}
-
-// flat describes a tensor of numbers without gaps as a matrix.
-func flat(s scope, t tensor) tensor {
-	n := t.shape()
-	return alias(s, t, n[1]*n[2]*n[3])
 }
 
 // gelu computes x/2·(1 + tanh(√(2/π)·(x + 0.044715·x³))) of the first operand of a node, times the
 // second if there is one.
-func (x *computer) gelu(node tensor) (stored, tensor, error) {
+func (x *computer) gelu(node tensor) (stored, error) {
 	from := node.source(0)
-	n := from.shape()
-	own := newScope(1, 0)
-	out := newTensor(own, typeF32, n[0], n[1]*n[2]*n[3])
-	mem, err := x.store(own)
+	out, err := x.store(typeF32, from.shape()[0], from.rows())
 	if err != nil {
-		return stored{}, 0, err
+		return stored{}, err
 	}
 	s := newScope(24, 24)
 	defer c.FreeScope(s)
@@ -88,9 +78,9 @@ func (x *computer) gelu(node tensor) (stored, tensor, error) {
 	if up := node.source(1); up != 0 {
 		y = c.Mul(s, y, flat(s, up))
 	}
-	if err := x.run(s, 24, c.Copy(s, y, out)); err != nil {
-		mem.free()
-		return stored{}, 0, err
+	if err := x.run(s, 24, c.Copy(s, y, out.tensor)); err != nil {
+		out.free()
+		return stored{}, err
 	}
-	return mem, out, nil
+	return out, nil
 }

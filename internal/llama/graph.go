@@ -48,6 +48,9 @@ func alias(s scope, t tensor, rows int64) tensor {
 	return a
 }
 
+// flat is alias for all rows of a node.
+func flat(s scope, t tensor) tensor { return alias(s, t, t.rows()) }
+
 // computer runs graphs of ours on a device.
 type computer struct {
 	backend backend
@@ -84,20 +87,23 @@ func (x *computer) run(s scope, nodes int, outputs ...tensor) error {
 	return nil
 }
 
-// stored is memory on a device for the tensors of a scope.
+// stored is a tensor with memory of its own on a device.
 type stored struct {
+	tensor tensor
 	scope  scope
 	buffer handle
 }
 
-// store allocates the tensors of a scope, which it then owns.
-func (x *computer) store(s scope) (stored, error) {
+// store allocates a tensor; its innermost dimension comes first.
+func (x *computer) store(kind int32, shape ...int64) (stored, error) {
+	s := newScope(1, 0)
+	t := newTensor(s, kind, shape...)
 	b := c.Alloc(s, x.backend)
 	if b == 0 {
 		c.FreeScope(s)
 		return stored{}, errors.New("the device has not enough memory for predictions" + said())
 	}
-	return stored{s, b}, nil
+	return stored{t, s, b}, nil
 }
 
 func (m stored) free() {

@@ -78,8 +78,8 @@ func (s *Server) observe(a WatchArgs) error {
 
 // peak returns the [Inputs.Peak] of the rows of a node.
 func peak(inputs tensor) (most float32) {
-	n := inputs.shape()
-	for row := range slices.Chunk(read[float32](inputs, int(n[0]*n[1]*n[2]*n[3]), 0), int(n[0])) {
+	cols := inputs.shape()[0]
+	for row := range slices.Chunk(read[float32](inputs, int(cols*inputs.rows()), 0), int(cols)) {
 		for block := range slices.Chunk(row, 32) {
 			var sum float32
 			for _, x := range block {
@@ -98,7 +98,7 @@ func routed(product tensor, n int) [][]int32 {
 	shape := product.source(1).shape()
 	ids := product.source(2)
 	if ids == 0 {
-		for i := range shape[1] * shape[2] * shape[3] {
+		for i := range product.source(1).rows() {
 			rows[0] = append(rows[0], int32(i))
 		}
 		return rows
@@ -135,18 +135,15 @@ func (x *computer) add(inputs tensor, rows [][]int32, to *sum) error {
 }
 
 func (x *computer) addRows(inputs tensor, rows []int32, gram bool, to []float32) error {
-	own := newScope(1, 0)
-	index := newTensor(own, typeI32, int64(len(rows)))
-	mem, err := x.store(own)
+	index, err := x.store(typeI32, int64(len(rows)))
 	if err != nil {
 		return err
 	}
-	defer mem.free()
-	write(index, rows, 0)
+	defer index.free()
+	write(index.tensor, rows, 0)
 	s := newScope(16, 16)
 	defer c.FreeScope(s)
-	n := inputs.shape()
-	columns := c.Cont(s, c.Transpose(s, c.GetRows(s, alias(s, inputs, n[1]*n[2]*n[3]), index)))
+	columns := c.Cont(s, c.Transpose(s, c.GetRows(s, flat(s, inputs), index.tensor)))
 	var total tensor
 	if gram {
 		total = c.MulMat(s, columns, columns)

@@ -152,6 +152,12 @@ func field[T any](t tensor, offset uintptr) T {
 // shape returns the sizes of a tensor, innermost dimension first.
 func (t tensor) shape() [4]int64 { return field[[4]int64](t, at.shape) }
 
+// rows returns the number of rows of a tensor, in all of its outer dimensions.
+func (t tensor) rows() int64 {
+	n := t.shape()
+	return n[1] * n[2] * n[3]
+}
+
 // stride returns the distance of rows in bytes.
 func (t tensor) stride() uintptr { return field[[4]uintptr](t, at.strides)[1] }
 

@@ -23,14 +23,7 @@ func (s *Server) Memory(a MemoryArgs, out *MemoryUse) error {
 	record(true)
 	defer record(false)
 	mp := c.ModelParams()
-	devices := &[2]device{}
-	if a.Device != "" {
-		for i := range c.Devices() {
-			if d := c.Device(i); c.DeviceName(d) == a.Device {
-				devices[0] = d
-			}
-		}
-	}
+	devices := &[2]device{deviceNamed(a.Device)}
 	var pin runtime.Pinner
 	pin.Pin(devices)
 	defer pin.Unpin()

@@ -103,10 +103,7 @@ func (m *loaded) fit(n int) error {
 // newContext replaces the context by one for several texts of n tokens each. llama.cpp calls
 // watch, unless it is 0, for each node of a graph.
 func (m *loaded) newContext(texts, n int, watch uintptr) error {
-	if m.context != 0 {
-		c.FreeContext(m.context)
-		m.context, m.size = 0, 0
-	}
+	m.freeContext()
 	p := c.CtxParams()
 	p.set(n, min(n, RowsAtOnce), m.exact, watch)
 	if texts > 1 {
@@ -241,9 +238,15 @@ func (m *loaded) logitsAt(index int) ([]float32, error) {
 	return logits, nil
 }
 
-func (m *loaded) free() {
+// freeContext frees the context, if there is one.
+func (m *loaded) freeContext() {
 	if m.context != 0 {
 		c.FreeContext(m.context)
 	}
+	m.context, m.size = 0, 0
+}
+
+func (m *loaded) free() {
+	m.freeContext()
 	c.FreeModel(m.model)
 }

@@ -22,14 +22,13 @@ type taught struct {
 
 // taughtPart has the logits of some positions in a row.
 type taughtPart struct {
-	stored
-	logits      tensor
+	logits      stored
 	first, rows int
 }
 
 func (t *taught) free() {
 	for _, p := range t.parts {
-		p.free()
+		p.logits.free()
 	}
 }
 
@@ -75,17 +74,15 @@ func (s *Server) teach(a TeachArgs) (*taught, error) {
 			return nil
 		}
 		x := s.computer(node)
-		own := newScope(1, 0)
-		logits := newTensor(own, typeF32, int64(s.model.words), int64(rows))
-		mem, err := x.store(own)
+		logits, err := x.store(typeF32, int64(s.model.words), int64(rows))
 		if err != nil {
 			return err
 		}
-		t.parts = append(t.parts, taughtPart{mem, logits, first, rows})
-		t.bytes += int64(c.Bytes(logits))
+		t.parts = append(t.parts, taughtPart{logits, first, rows})
+		t.bytes += int64(c.Bytes(logits.tensor))
 		g := newScope(8, 8)
 		defer c.FreeScope(g)
-		return x.run(g, 8, c.Copy(g, alias(g, node, int64(rows)), logits))
+		return x.run(g, 8, c.Copy(g, alias(g, node, int64(rows)), logits.tensor))
 	})
 	if err != nil {
 		t.free()
@@ -108,7 +105,7 @@ func (s *Server) score(a ScoreArgs, t *taught) (out Scored, err error) {
 			}
 			part = t.parts[at]
 		}
-		return s.computer(node).compare(node, part.logits, first-part.first, a.Window[first+1:][:rows], &out)
+		return s.computer(node).compare(node, part.logits.tensor, first-part.first, a.Window[first+1:][:rows], &out)
 	})
 	return out, err
 }
@@ -128,14 +125,12 @@ func (x *computer) compare(logits, teacher tensor, taught int, next []int32, out
 	const rows = 32 // logits of so many positions stay in the cache of a core
 	blocks := (len(next) + rows - 1) / rows
 	nodes := 40 * blocks
-	own := newScope(1, 0)
-	tokens := newTensor(own, typeI32, int64(len(next)))
-	mem, err := x.store(own)
+	tokens, err := x.store(typeI32, int64(len(next)))
 	if err != nil {
 		return err
 	}
-	defer mem.free()
-	write(tokens, next, 0)
+	defer tokens.free()
+	write(tokens.tensor, next, 0)
 
 	s := newScope(nodes, nodes)
 	defer c.FreeScope(s)
@@ -164,7 +159,7 @@ func (x *computer) compare(logits, teacher tensor, taught int, next []int32, out
 			return best, at(t, best), at(p, best), p
 		}
 		l := block(logits, from, n)
-		b := compared{rows: int(n), target: at(l, c.View2(s, tokens, n, 1, uintptr(4*n), uintptr(4*from)))}
+		b := compared{rows: int(n), target: at(l, c.View2(s, tokens.tensor, n, 1, uintptr(4*n), uintptr(4*from)))}
 		b.best, b.top, b.share, _ = most(l)
 		outputs = append(outputs, b.target, b.best, b.top, b.share)
 		if teacher != 0 {

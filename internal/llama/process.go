@@ -2,6 +2,7 @@ package llama
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,8 +102,7 @@ func (p *Process) Call(ctx context.Context, method string, args, reply any) erro
 		return ctx.Err()
 	case <-call.Done:
 	}
-	var answered rpc.ServerError
-	if call.Error == nil || errors.As(call.Error, &answered) {
+	if _, answered := errors.AsType[rpc.ServerError](call.Error); call.Error == nil || answered {
 		return call.Error
 	}
 	p.Close()
@@ -178,14 +178,10 @@ func (w *lastWords) String() string {
 	for line := range strings.Lines(string(w.text)) {
 		line = strings.TrimSpace(line)
 		if report := strings.HasPrefix(line, "SIG") || strings.HasPrefix(line, "fatal error: ") || strings.HasPrefix(line, "panic: "); report {
-			if last == "" {
-				last = line
-			}
+			last = cmp.Or(last, line)
 			break
 		}
-		if line != "" {
-			last = line
-		}
+		last = cmp.Or(line, last)
 	}
 	if at := strings.Index(last, ": GGML_ASSERT"); at >= 0 {
 		last = last[at+2:]

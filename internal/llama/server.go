@@ -3,6 +3,7 @@
 package llama
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -89,12 +90,7 @@ func (s *Server) Open(folder string, out *Library) error {
 func (s *Server) Load(a LoadArgs, out *[]Weight) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.device = s.cpu
-	for i := range c.Devices() {
-		if d := c.Device(i); c.DeviceName(d) == a.Device {
-			s.device = d
-		}
-	}
+	s.device = cmp.Or(deviceNamed(a.Device), s.cpu)
 	if a.Device != "" && c.DeviceName(s.device) != a.Device {
 		return fmt.Errorf("llama.cpp has no device %s", a.Device)
 	}
@@ -122,6 +118,16 @@ func (s *Server) Load(a LoadArgs, out *[]Weight) error {
 		*out = append(*out, Weight{Name: name, Type: w.kind(), Bytes: int64(c.Bytes(w))})
 	}
 	return nil
+}
+
+// deviceNamed returns the device with a name, or 0.
+func deviceNamed(name string) (named device) {
+	for i := range c.Devices() {
+		if d := c.Device(i); c.DeviceName(d) == name {
+			named = d
+		}
+	}
+	return named
 }
 
 // reset forgets all of the model before, and makes the devices ready.
@@ -263,8 +269,5 @@ func (s *Server) Predict(a PredictArgs, out *Floats) error {
 
 // bytesOf returns the memory of some numbers.
 func bytesOf(x []float32) []byte {
-	if len(x) == 0 {
-		return nil
-	}
-	return unsafe.Slice((*byte)(unsafe.Pointer(&x[0])), 4*len(x))
+	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(x))), 4*len(x))
 }
