@@ -256,8 +256,7 @@ func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report p
 		if err != nil {
 			return r, err
 		}
-		flips := m.options.Task.Flips(m.chosen, chosen)
-		r.Task = &flips
+		r.Task = new(m.options.Task.Flips(m.chosen, chosen))
 	}
 	if err := m.compareHead(ctx, file, &r, report); err != nil {
 		return r, err

@@ -132,8 +132,7 @@ func (p passages) compare(ctx context.Context, rt evaluator.Runtime, n noise, st
 	short = of(p.short[0], slices.Concat(each[:len(p.short)]...), n.short)
 	if len(p.long) > 0 {
 		long = of(p.long[0], each[len(p.short)], n.long)
-		same := meanOf(each[len(p.short)-1])
-		long.AtShort = &same
+		long.AtShort = new(meanOf(each[len(p.short)-1]))
 	}
 	return short, long, nil
 }

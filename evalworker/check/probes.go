@@ -27,10 +27,8 @@ func probesFor(source string) (probes []Prompt) {
 	if err != nil {
 		panic(err) // they are part of the program
 	}
-	for _, r := range records {
-		probes = append(probes, promptOf(r))
-	}
-	plain := probes
+	plain := promptsOf(records)
+	probes = plain
 	names := switches.FindAllString(source, -1)
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {

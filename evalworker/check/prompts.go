@@ -26,7 +26,7 @@ var builtinPrompts []byte
 
 // ReadPrompts reads a file of prompts in any form of [corpus.Prompts], or returns the 20 that come
 // with the program if name is empty. Errors name the line and match [fault.ErrJob].
-func ReadPrompts(name string) (prompts []Prompt, err error) {
+func ReadPrompts(name string) (_ []Prompt, err error) {
 	var records []corpus.Record
 	if name == "" {
 		records, err = corpus.Prompts("builtin", builtinPrompts)
@@ -36,16 +36,16 @@ func ReadPrompts(name string) (prompts []Prompt, err error) {
 	if err != nil {
 		return nil, fault.Job("--prompts: %w", err)
 	}
-	for _, r := range records {
-		prompts = append(prompts, promptOf(r))
-	}
-	return prompts, nil
+	return promptsOf(records), nil
 }
 
-// promptOf returns the prompt of a record that has messages.
-func promptOf(r corpus.Record) Prompt {
-	var tools bytes.Buffer
-	_ = json.Compact(&tools, []byte(r.Messages[0].Tools)) // fails only if there are none
-	r.Messages[0].Tools = ""
-	return Prompt{Name: r.Name, Messages: r.Messages, Tools: tools.String()}
+// promptsOf returns the prompts of records that have messages.
+func promptsOf(records []corpus.Record) (prompts []Prompt) {
+	for _, r := range records {
+		var tools bytes.Buffer
+		_ = json.Compact(&tools, []byte(r.Messages[0].Tools)) // fails only if there are none
+		r.Messages[0].Tools = ""
+		prompts = append(prompts, Prompt{Name: r.Name, Messages: r.Messages, Tools: tools.String()})
+	}
+	return prompts
 }

@@ -159,11 +159,7 @@ func (p *planner) first(priced bool) (first []search.Candidate, err error) {
 		}
 		return r.Cheapest()
 	}
-	targets := r.Sizes()
-	if t := r.SearchJob().Target; t != (search.Target{}) {
-		targets = append(targets, t)
-	}
-	for _, t := range targets {
+	for _, t := range r.Targets() {
 		some, err := r.Space.RandomCandidates(t, 1, 0)
 		if err != nil {
 			return nil, err

@@ -282,11 +282,8 @@ func (f Front) FilesOf(job jobs.Run) (files []File) {
 
 // KL returns the KL divergence of a point on the most text that it was scored on.
 func (n Point) KL() float64 {
-	switch {
-	case n.HeldOut != nil:
+	if n.HeldOut != nil {
 		return n.HeldOut.KL.Value
-	case n.Search != nil:
-		return n.Search.KL.Value
 	}
-	return math.Inf(1)
+	return n.searched()
 }

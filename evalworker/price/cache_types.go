@@ -217,17 +217,14 @@ func priceCache(ctx context.Context, h *host.Host, r *rundir.Run, s *evaluator.S
 	if len(lacks) == 0 {
 		return nil
 	}
-	progress := payload.Progress{Total: int64(len(variants) + 1), Unit: "types", Note: "what smaller caches cost"}
-	report(progress)
+	count := report.Count(payload.Progress{Total: int64(len(variants) + 1), Unit: "types", Note: "what smaller caches cost"})
+	count(0)
 	windows := [][]int32{text}
-	teacher, err := s.Teacher(ctx, windows, func() { report(progress) })
+	teacher, err := s.Teacher(ctx, windows, func() { count(0) })
 	if err != nil {
 		return err
 	}
-	outcomes, err := s.Score(ctx, windows, teacher, variants, func(done int) {
-		progress.Done = int64(done + 1)
-		report(progress)
-	})
+	outcomes, err := s.Score(ctx, windows, teacher, variants, func(done int) { count(done + 1) })
 	if err != nil {
 		return err
 	}

@@ -42,12 +42,8 @@ func tightTarget(r *rundir.Run) (tight *search.Target) {
 	if methodOf(r).gradients || r.Job.Memory != "" { // whose target follows from the prices
 		return nil
 	}
-	targets := r.Sizes()
-	if t := r.SearchJob().Target; t != (search.Target{}) {
-		targets = append(targets, t)
-	}
 	least := float64(tightBits)
-	for _, t := range targets {
+	for _, t := range r.Targets() {
 		some, err := r.Space.RandomCandidates(t, 1, 0)
 		if err != nil { // the search says so
 			continue

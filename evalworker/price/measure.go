@@ -59,6 +59,14 @@ func Texts(h *host.Host, r *rundir.Run) (*bank.Bank, []Text, error) {
 	return b, texts, err
 }
 
+// predictionsOf returns the number of positions of some texts that have a next token.
+func predictionsOf(r *rundir.Run, texts []Text) (n int) {
+	for _, text := range texts {
+		n += text.Len() * (r.Prepared.SeqLen - 1)
+	}
+	return n
+}
+
 // Missing returns the batches whose costs of levels the bank lacks, one range for each
 // concurrent evaluation.
 func Missing(h *host.Host, r *rundir.Run) ([][2]int, error) {
@@ -243,7 +251,7 @@ func (c *costMeasurer) score(ctx context.Context, text Text, lacks map[string][]
 	}
 	windows := text.Tokens[:1]
 	if !methodOf(c.run).gradients {
-		windows = [][]int32{singleWindow(text.Tokens[0])}
+		windows = [][]int32{windows[0][:min(len(windows[0]), singleTokens)]}
 	}
 	teacher, err := c.slot.Teach(ctx, windows, nil, func(int) { c.report(c.progress) }) // the model itself, whatever the run's teacher
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -14,9 +13,13 @@ type Memory = export.Memory
 // MemoryAt returns what llama.cpp holds of a model with a cache, and sets what follows for that.
 // Errors name the flags.
 func MemoryAt(ck *model.Checkpoint, c *jobs.Cache) (Memory, error) {
-	k, v, err := parseCache(c.Keys, c.Values)
+	k, err := export.ParseCacheType(c.Keys)
 	if err != nil {
-		return Memory{}, err
+		return Memory{}, fault.Job("--cache-keys: %w", err)
+	}
+	v, err := export.ParseCacheType(c.Values)
+	if err != nil {
+		return Memory{}, fault.Job("--cache-values: %w", err)
 	}
 	if err := checkContext(ck, c.Context); err != nil {
 		return Memory{}, err
@@ -34,17 +37,6 @@ func MemoryAt(ck *model.Checkpoint, c *jobs.Cache) (Memory, error) {
 		return m, fault.Job("--cache-keys, --cache-values: %w", err)
 	}
 	return m, nil
-}
-
-// parseCache returns the types of the cache with the given names. Errors name the flags.
-func parseCache(keys, values string) (k, v packed.GGMLType, err error) {
-	if k, err = export.ParseCacheType(keys); err != nil {
-		return k, v, fault.Job("--cache-keys: %w", err)
-	}
-	if v, err = export.ParseCacheType(values); err != nil {
-		return k, v, fault.Job("--cache-values: %w", err)
-	}
-	return k, v, nil
 }
 
 // checkContext returns an error for a context that is longer than those that the model was trained

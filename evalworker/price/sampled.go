@@ -235,11 +235,7 @@ func (s rowSample) cost(c evaluator.RowChange) bank.Cost {
 // sampledTable returns the costs of the levels of the space, from the prices of samples in the
 // bank.
 func sampledTable(r *rundir.Run, b *bank.Bank, texts []Text) (*search.Table, error) {
-	predictions := 0
-	for _, text := range texts {
-		predictions += text.Len() * (r.Prepared.SeqLen - 1)
-	}
-	perWindow := evaluator.Segments(r.Prepared.SeqLen)
+	predictions, perWindow := predictionsOf(r, texts), evaluator.Segments(r.Prepared.SeqLen)
 	all, tables, known := pricings(r), map[string]priceTable{}, map[string][]priceTable{}
 	for at, u := range r.Space.Units {
 		for _, module := range u.Parts() {

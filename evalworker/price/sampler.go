@@ -21,13 +21,6 @@ import (
 // some rows only.
 const samplesDir = "samples"
 
-// sampleBank returns the bank of the run's samples.
-func sampleBank(h *host.Host, r *rundir.Run) (*bank.Bank, error) {
-	header := *r.Prepared.Bank
-	header.Operators = r.Prepared.Prices + " " + header.Operators
-	return h.OpenBank(filepath.Join(r.BankDir(), samplesDir), header)
-}
-
 // Sampler gives the sampled rows of the levels that price a module.
 type Sampler struct {
 	run      *rundir.Run
@@ -49,7 +42,9 @@ func NewSampler(h *host.Host, r *rundir.Run) (*Sampler, error) {
 	for _, text := range texts {
 		s.text = append(s.text, text.Tokens...)
 	}
-	s.samples, err = sampleBank(h, r)
+	header := *r.Prepared.Bank
+	header.Operators = r.Prepared.Prices + " " + header.Operators
+	s.samples, err = h.OpenBank(filepath.Join(r.BankDir(), samplesDir), header)
 	return s, err
 }
 

@@ -244,9 +244,6 @@ func readSingle(r *rundir.Run, b *bank.Bank, text Text, module string, p pricing
 	return out, nil
 }
 
-// singleWindow returns the start of a window on which matrices are scored alone.
-func singleWindow(window []int32) []int32 { return window[:min(len(window), singleTokens)] }
-
 // singleLevels returns the levels at which each module is scored alone.
 func singleLevels(r *rundir.Run) map[string][]level.Level {
 	levels, coarse := map[string][]level.Level{}, tightTarget(r) != nil

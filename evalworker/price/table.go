@@ -78,10 +78,7 @@ func ruleOut(h *host.Host, r *rundir.Run) error {
 	if err := r.RuleOut(overflows); err != nil {
 		return err
 	}
-	for _, t := range append(r.Sizes(), r.SearchJob().Target) {
-		if t == (search.Target{}) {
-			continue
-		}
+	for _, t := range r.Targets() {
 		if err := r.Space.CheckTarget(t); err != nil {
 			return fault.Job("%s; without them: %w; ask for a larger size, or add smaller --types", space.OverflowNotes(overflows)[0], err)
 		}

@@ -28,11 +28,7 @@ func wholeLevels(r *rundir.Run) map[string][]level.Level {
 
 // wholeTable returns the prices of levels that were built and measured in full.
 func wholeTable(r *rundir.Run, b *bank.Bank, texts []Text) (*search.Table, error) {
-	predictions := 0
-	for _, text := range texts {
-		predictions += text.Len() * (r.Prepared.SeqLen - 1)
-	}
-	perWindow := evaluator.Segments(r.Prepared.SeqLen)
+	predictions, perWindow := predictionsOf(r, texts), evaluator.Segments(r.Prepared.SeqLen)
 	t := &search.Table{}
 	for _, u := range r.Space.Units {
 		changes, errors, measured := make([][]float32, len(u.Levels)), make([]float64, len(u.Levels)), make([]float64, len(u.Levels)) // sums over the unit's modules

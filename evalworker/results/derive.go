@@ -380,23 +380,17 @@ func onWindows(s *rundir.Score, windows []int) rundir.Score {
 	return out
 }
 
-// domains returns the means of a score on held-out text for each text, if there are several.
-func domains(r *rundir.Run, s *rundir.Score) (list []front.DomainScore) {
-	for _, d := range r.Prepared.Domains {
-		part := onWindows(s, d.Windows)
-		list = append(list, front.DomainScore{Name: d.Name, Scores: part.Means()})
-	}
-	return list
-}
-
 // measuredHeldOut returns the means of a model's score on held-out text, with its accuracy if it
 // has answers. It returns nil for a nil score.
 func (p *reportBuilder) measuredHeldOut(s *rundir.Score, answers []int) *front.Measured {
-	m := MeasuredOf(s)
-	if m != nil {
-		m.Domains = domains(p.run, s)
+	if s == nil {
+		return nil
 	}
-	if dense := p.final[search.LevelDense]; m != nil && answers != nil && dense != nil && dense.answers != nil {
+	m := MeasuredOf(s)
+	for _, d := range p.run.Prepared.Domains { // which it has if there are several texts
+		m.Domains = append(m.Domains, front.DomainScore{Name: d.Name, Scores: onWindows(s, d.Windows).Means()})
+	}
+	if dense := p.final[search.LevelDense]; answers != nil && dense != nil && dense.answers != nil {
 		m.Task = score.Grade(p.task, answers, dense.answers)
 		if p.run.Job.Fitness == objective.Error.Name {
 			m.Numbers = objective.Numbers{objective.Error.Name: 1 - m.Task.Accuracy.Value}

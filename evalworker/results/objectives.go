@@ -1,6 +1,8 @@
 package results
 
 import (
+	"slices"
+
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
@@ -18,14 +20,9 @@ func objectivesOf(r *rundir.Run) (list []frontObjective) {
 		if objective.Fitness(name).Own() {
 			list = append(list, frontObjective{objective.Objective{Name: name}, false})
 		}
-		for _, o := range objective.Sizes() {
+		for _, o := range slices.Concat(objective.Sizes(), objective.List(), []objective.Objective{objective.Error}) {
 			if o.Name == name {
-				list = append(list, frontObjective{o, true})
-			}
-		}
-		for _, o := range append(objective.List(), objective.Error) {
-			if o.Name == name {
-				list = append(list, frontObjective{o, false})
+				list = append(list, frontObjective{o, slices.Contains(objective.Sizes(), o)})
 			}
 		}
 	}

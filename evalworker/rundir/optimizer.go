@@ -56,6 +56,15 @@ func (r *Run) Sizes() (targets []search.Target) {
 	return targets
 }
 
+// Targets returns the job's sizes and the target of its search, as far as it has these.
+func (r *Run) Targets() []search.Target {
+	targets := r.Sizes()
+	if t := r.SearchJob().Target; t != (search.Target{}) {
+		targets = append(targets, t)
+	}
+	return targets
+}
+
 // CheckSearch returns an error if the search cannot begin. A search by gradients begins only when
 // the bank is complete, and has no other conditions than a valid space and target.
 func (r *Run) CheckSearch() error {

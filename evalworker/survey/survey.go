@@ -127,7 +127,7 @@ next:
 	for _, l := range units[0].Levels {
 		weights, bytes, kl := 0.0, 0.0, 0.0
 		for _, u := range units {
-			at := slices.IndexFunc(u.Levels, func(x search.Choice) bool { return x.Name == l.Name })
+			at := u.Level(l.Name)
 			if at < 0 {
 				continue next
 			}

@@ -55,7 +55,7 @@ func Parse(name string, data []byte) (Task, error) {
 		var list []json.RawMessage
 		if err := json.Unmarshal(data, &list); err != nil {
 			place := name
-			if at := (*json.SyntaxError)(nil); errors.As(err, &at) {
+			if at, ok := errors.AsType[*json.SyntaxError](err); ok {
 				place = fmt.Sprintf("%s:%d", name, plaintext.Line(data, int(at.Offset)-1))
 			}
 			return nil, fmt.Errorf("%s: no list in JSON: %w", place, err)
