@@ -176,12 +176,7 @@ func operand(tokens []token, filters bool) int {
 	i := 0
 	group := func() { // brackets with what is in them, or one token
 		for depth := 0; i < len(tokens); i++ {
-			if t := tokens[i]; t.kind == other && strings.Contains("([{", t.text) {
-				depth++
-			} else if t.kind == other && strings.Contains(")]}", t.text) {
-				depth--
-			}
-			if depth == 0 {
+			if depth += tokens[i].nesting(); depth == 0 {
 				i++
 				return
 			}

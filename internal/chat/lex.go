@@ -34,6 +34,17 @@ const (
 // is reports whether a token is a character or a word.
 func (t token) is(text string) bool { return t.kind != literal && t.text == text }
 
+// nesting returns 1 for a bracket that opens, -1 for one that closes, and 0 for other tokens.
+func (t token) nesting() int {
+	switch {
+	case t.is("(") || t.is("[") || t.is("{"):
+		return 1
+	case t.is(")") || t.is("]") || t.is("}"):
+		return -1
+	}
+	return 0
+}
+
 // lexer cuts a template into pieces.
 type lexer struct {
 	rest      string
@@ -192,36 +203,28 @@ func (l *lexer) tokens(kind byte) (all []token, err error) {
 		}
 		t := token{space: space}
 		size := 0
-		switch c := l.rest[0]; {
+		switch c, n := utf8.DecodeRuneInString(l.rest); {
 		case c == '\'' || c == '"':
 			t.kind = literal
 			if t.text, size, err = unquoted(l.rest); err != nil {
 				return nil, err
 			}
-		case isWord(l.rest):
-			size = len(l.rest) - len(strings.TrimLeftFunc(l.rest, func(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r) }))
+		case inWord(c):
+			size = len(l.rest) - len(strings.TrimLeftFunc(l.rest, inWord))
 			if t.text = l.rest[:size]; c < '0' || c > '9' {
 				t.kind = name
 			}
 		default:
-			_, size = utf8.DecodeRuneInString(l.rest)
-			t.text = l.rest[:size]
-			if strings.Contains("([{", t.text) {
-				depth++
-			} else if strings.Contains(")]}", t.text) {
-				depth--
-			}
+			t.text, size = l.rest[:n], n
+			depth += t.nesting()
 		}
 		l.skip(size)
 		all = append(all, t)
 	}
 }
 
-// isWord reports whether a text starts with a name or number.
-func isWord(s string) bool {
-	r, _ := utf8.DecodeRuneInString(s)
-	return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r)
-}
+// inWord reports whether a character is part of a name or number.
+func inWord(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r) }
 
 // isSpace reports whether Python takes a character for white space.
 func isSpace(r rune) bool { return unicode.IsSpace(r) || r >= 0x1c && r <= 0x1f }

@@ -65,26 +65,29 @@ func (k *Keys) intercept(unreadable func(error)) grpc.UnaryClientInterceptor {
 	}
 }
 
-// checkAll returns an error if a payload in a message is encrypted with a key that is not here.
-func (k *Keys) checkAll(ctx context.Context, m proto.Message) error {
+// visit replaces the payloads in a message, apart from search attributes, by what f makes of them.
+func visit(ctx context.Context, m proto.Message, f func([]*commonpb.Payload) ([]*commonpb.Payload, error)) error {
 	return proxy.VisitPayloads(ctx, m, proxy.VisitPayloadsOptions{SkipSearchAttributes: true,
 		Visitor: func(_ *proxy.VisitPayloadsContext, payloads []*commonpb.Payload) ([]*commonpb.Payload, error) {
-			for _, p := range payloads {
-				if err := k.check(p); err != nil {
-					return nil, err
-				}
-			}
-			return payloads, nil
+			return f(payloads)
 		}})
+}
+
+// checkAll returns an error if a payload in a message is encrypted with a key that is not here.
+func (k *Keys) checkAll(ctx context.Context, m proto.Message) error {
+	return visit(ctx, m, func(payloads []*commonpb.Payload) ([]*commonpb.Payload, error) {
+		for _, p := range payloads {
+			if err := k.check(p); err != nil {
+				return nil, err
+			}
+		}
+		return payloads, nil
+	})
 }
 
 // reveal decrypts the payloads and failures in a message, as far as the keys allow.
 func (k *Keys) reveal(ctx context.Context, m proto.Message) error {
-	err := proxy.VisitPayloads(ctx, m, proxy.VisitPayloadsOptions{SkipSearchAttributes: true,
-		Visitor: func(_ *proxy.VisitPayloadsContext, payloads []*commonpb.Payload) ([]*commonpb.Payload, error) {
-			return lenient{k}.Decode(payloads)
-		}})
-	if err != nil {
+	if err := visit(ctx, m, lenient{k}.Decode); err != nil {
 		return err
 	}
 	return proxy.VisitFailures(ctx, m, proxy.VisitFailuresOptions{

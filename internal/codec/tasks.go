@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	commonpb "go.temporal.io/api/common/v1"
-	"go.temporal.io/api/proxy"
 	"go.temporal.io/api/workflowservice/v1"
 	"google.golang.org/protobuf/proto"
 )
@@ -108,12 +107,11 @@ func (t *taskKeys) answer(ctx context.Context, request any) (any, error) {
 	if id == "" {
 		return m, t.keys.reveal(ctx, m)
 	}
-	return m, proxy.VisitPayloads(ctx, m, proxy.VisitPayloadsOptions{SkipSearchAttributes: true,
-		Visitor: func(_ *proxy.VisitPayloadsContext, payloads []*commonpb.Payload) ([]*commonpb.Payload, error) {
-			plain, err := t.keys.Decode(payloads)
-			if err != nil {
-				return nil, err
-			}
-			return t.keys.encode(id, plain)
-		}})
+	return m, visit(ctx, m, func(payloads []*commonpb.Payload) ([]*commonpb.Payload, error) {
+		plain, err := t.keys.Decode(payloads)
+		if err != nil {
+			return nil, err
+		}
+		return t.keys.encode(id, plain)
+	})
 }

@@ -162,12 +162,8 @@ func ReadManifest(folder string) (m Manifest, err error) {
 		return m, fmt.Errorf("%s has format version %d, this program reads %d", path, m.Version, version)
 	}
 	// These names are removed and uploaded, and the folder may be a download.
-	names := slices.Clone(m.Loose)
-	for _, p := range m.parts() {
-		names = append(names, p.Name)
-	}
 	if m.Pattern.Check() != nil || slices.ContainsFunc(m.Files, func(f File) bool { return len(f.Parts) == 0 }) ||
-		slices.ContainsFunc(append(names, m.Sizes()...), func(name string) bool { return !plainName.MatchString(name) }) {
+		slices.ContainsFunc(slices.Concat(m.Loose, m.Names(), m.Sizes()), func(name string) bool { return !plainName.MatchString(name) }) {
 		return m, fmt.Errorf("%s has names that publish does not give: take another folder", path)
 	}
 	return m, nil

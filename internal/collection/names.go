@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/paretopress/paretopress/export"
@@ -33,9 +32,7 @@ func ParseSizes(list string) ([]string, error) {
 			}
 			size = strings.NewReplacer("KB", "kB", "IB", "iB").Replace(strings.TrimSuffix(size, "B") + "B")
 		}
-		if !slices.Contains(sizes, size) {
-			sizes = append(sizes, size)
-		}
+		sizes = union(sizes, []string{size})
 	}
 	return sizes, nil
 }

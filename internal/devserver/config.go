@@ -162,15 +162,11 @@ func newServer(database *config.SQL, p ports, log *logFile) (temporal.Server, er
 	c.Services = map[string]config.Service{}
 	hosts := map[primitives.ServiceName]static.Hosts{}
 	for _, s := range services {
-		rpc := config.RPC{BindOnIP: loopback, GRPCPort: p.grpc[s]}
+		rpc, address := config.RPC{BindOnIP: loopback, GRPCPort: p.grpc[s]}, hostPort(p.grpc[s])
 		if s == primitives.FrontendService {
-			rpc.BindOnIP, rpc.HTTPPort = p.ip, p.http
+			rpc.BindOnIP, rpc.HTTPPort, address = p.ip, p.http, p.frontend()
 		}
-		c.Services[string(s)] = config.Service{RPC: rpc}
-		hosts[s] = static.SingleLocalHost(hostPort(p.grpc[s]))
-		if s == primitives.FrontendService {
-			hosts[s] = static.SingleLocalHost(p.frontend())
-		}
+		c.Services[string(s)], hosts[s] = config.Service{RPC: rpc}, static.SingleLocalHost(address)
 	}
 	authorizer, err := authorization.GetAuthorizerFromConfig(&c.Global.Authorization)
 	if err != nil {

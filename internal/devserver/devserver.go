@@ -1,6 +1,7 @@
 package devserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,17 +73,9 @@ func Start(o Options) (_ *Server, err error) {
 	if o.DataDir, err = filepath.Abs(o.DataDir); err != nil {
 		return nil, fmt.Errorf("devserver: %w", err)
 	}
-	if o.IP == "" {
-		o.IP = loopback
-	}
+	o.IP, o.Namespace, o.Retention = cmp.Or(o.IP, loopback), cmp.Or(o.Namespace, DefaultNamespace), cmp.Or(o.Retention, DefaultRetention)
 	if net.ParseIP(o.IP) == nil {
 		return nil, fmt.Errorf("devserver: --ip: %q is no IP address", o.IP)
-	}
-	if o.Namespace == "" {
-		o.Namespace = DefaultNamespace
-	}
-	if o.Retention == 0 {
-		o.Retention = DefaultRetention
 	}
 	s := &Server{}
 	if s.lease, err = lease.Acquire(o.DataDir); err != nil {

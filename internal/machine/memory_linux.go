@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"bufio"
 	"math"
 	"os"
 	"path"
@@ -27,13 +26,9 @@ type kernelFiles string
 
 // available returns the memory that programs can take without swapping, which includes caches of files.
 func (root kernelFiles) available() (bytes uint64, ok bool) {
-	file, err := os.Open(path.Join(string(root), "proc/meminfo"))
-	if err != nil {
-		return 0, false
-	}
-	defer func() { _ = file.Close() }()
-	for lines := bufio.NewScanner(file); lines.Scan(); {
-		if fields := strings.Fields(lines.Text()); len(fields) == 3 && fields[0] == "MemAvailable:" { // in kB
+	data, _ := os.ReadFile(path.Join(string(root), "proc/meminfo")) // without it, nothing is known
+	for line := range strings.Lines(string(data)) {
+		if fields := strings.Fields(line); len(fields) == 3 && fields[0] == "MemAvailable:" { // in kB
 			kib, err := strconv.ParseUint(fields[1], 10, 64)
 			return kib << 10, err == nil
 		}

@@ -56,10 +56,8 @@ type handler struct {
 var _ client.MetricsHandler = handler{}
 
 func (h handler) WithTags(tags map[string]string) client.MetricsHandler {
-	labels := maps.Clone(h.labels)
-	if labels == nil {
-		labels = map[string]string{}
-	}
+	labels := map[string]string{}
+	maps.Copy(labels, h.labels)
 	maps.Copy(labels, tags)
 	var key strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(labels)) {
