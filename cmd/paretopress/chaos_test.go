@@ -176,7 +176,7 @@ func TestSuccessor(t *testing.T) {
 	t.Parallel()
 	want := referenceFront(t)
 	data := t.TempDir()
-	first := start(t, data, append([]string{"run", "--out", filepath.Join(data, "first")}, jobWith("--seed", "9", "--budget", "10M")...)...)
+	first := start(t, data, append([]string{"run", "--out", filepath.Join(data, "first")}, lightJob(t, "--seed", "9", "--budget", "10M")...)...)
 	first.waitFor(t, filepath.Join(data, "first", "log", "000000.json"))
 	out := filepath.Join(data, "second")
 	second := start(t, data, append([]string{"run", "--json", "--out", out}, lightJob(t)...)...)

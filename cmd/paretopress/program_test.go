@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync"
@@ -47,6 +48,7 @@ func TestMain(m *testing.M) {
 				return nil
 			}
 		}
+		debug.SetGCPercent(400) // a server leaves much garbage in a small heap when it starts
 		main()
 	}
 	var err error

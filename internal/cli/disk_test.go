@@ -11,7 +11,7 @@ import (
 )
 
 // tinyFile is a run that writes a file in a second or two.
-var tinyFile = []string{"run", "--size", "2MB", "--types", "q8_0,q4_0,q2_K", "--max-windows", "8", "--seq-len", "64", "--quant-method", "rtn"}
+var tinyFile = []string{"run", "--size", "2MB", "--types", "q8_0,mxfp4,tq2_0", "--max-windows", "8", "--seq-len", "64", "--quant-method", "rtn"}
 
 // TestRemovedRunAgain checks that jobs rm leaves the model and its card alone, and that then the
 // same job takes their place, but no other.

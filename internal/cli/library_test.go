@@ -20,7 +20,7 @@ import (
 func TestLibraryWritesTheSame(t *testing.T) {
 	t.Parallel()
 	model, text := modeltest.Chat(t)
-	job := paretopress.Job{Settings: map[string]string{"model": model, "text": text, "target": "bpw=5", "seq-len": "64", "types": "q4_0,q8_0"}}
+	job := paretopress.Job{Settings: map[string]string{"model": model, "text": text, "target": "bpw=5", "seq-len": "64", "types": "q4_0,q8_0", "budget": "2000"}}
 	args := []string{"run", "--no-check=false"}
 	for key, value := range job.Settings {
 		args = append(args, "--"+key, value)

@@ -29,7 +29,7 @@ func TestRunForMLX(t *testing.T) {
 		require.Equal(t, code, r.code, "%v: %s", args, r.err)
 		return r.out + r.err
 	}
-	said := must(0, "run", source, "--size", "4bit", "--text", text, "--out", out)
+	said := must(0, "run", source, "--size", "4bit", "--text", text, "--budget", "2000", "--out", out)
 	folders, err := filepath.Glob(filepath.Join(out, "*-mlx"))
 	require.NoError(t, err)
 	require.Len(t, folders, 1)
@@ -55,7 +55,7 @@ func TestRunForMLX(t *testing.T) {
 
 func TestRunMixtureForMLX(t *testing.T) {
 	source := modeltest.ConvertedFamilies()["qwen3_5_moe"].Folder(t)
-	r := call(t, dataEnv(t), "run", source, "--deployable", "mlx", "--bpw", "5", "--types", "8b-g32,3b-g32", "--text", proseFile(t), "--seq-len", "64", "--calibration-tokens", "512")
+	r := call(t, dataEnv(t), "run", source, "--deployable", "mlx", "--bpw", "5", "--types", "8b-g32,3b-g32", "--text", proseFile(t), "--seq-len", "64", "--calibration-tokens", "512", "--budget", "1000")
 	require.Zero(t, r.code, r.err)
 	require.Contains(t, r.out, "mlx_lm.generate")
 }

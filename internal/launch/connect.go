@@ -193,6 +193,8 @@ func (ln *Launcher) dial(ctx context.Context, o client.Options, ui string) (*Bac
 		}
 		o.HostPort = WithPort(cmp.Or(ln.Address, o.HostPort))
 		o.Namespace = cmp.Or(ln.Namespace, o.Namespace, client.DefaultNamespace)
+	} else { // the server of the data folder, on this machine
+		o.ConnectionOptions.GrpcCompression = &client.GrpcCompressionNone{}
 	}
 	keys, err := ln.Keys()
 	if err != nil {
