@@ -3,6 +3,8 @@
 GO ?= go
 FUZZTIME ?= 30s
 QEMU ?= qemu-aarch64
+# A bare `go test` leaves out the tests that call modeltest.Slow.
+export PARETOPRESS_TEST_SLOW = 1
 
 # The folders of Go files that have a line like this.
 having = $(addprefix ./,$(sort $(dir $(shell git grep -l '$(1)' -- '*.go'))))
@@ -54,7 +56,7 @@ check-wheel: ## this machine's wheel of dist/, installed in a fresh virtual envi
 check-install: ## go install of the last commit, from a git URL and from the module proxy's layout
 	.ci/install
 
-test: ## every test
+test: ## every test, the slow ones too
 	$(GO) test ./...
 
 race: ## the tests under the race detector (needs a C compiler), without those that run the server

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -80,6 +81,7 @@ func (c coarse) Round(x []float32) {
 // TestInputCostPredictsKL rounds the inputs of each matrix in turn, stacks of experts and heads
 // too.
 func TestInputCostPredictsKL(t *testing.T) {
+	modeltest.Slow(t)
 	const by = coarse(1.0 / 16)
 	eachFamily(t, func(t *testing.T, ck *model.Checkpoint, _ [][]int32) {
 		windows := make([][]int32, 8)

@@ -225,6 +225,7 @@ func checkDirections(t *testing.T, name string, model *tiny, got map[string][]fl
 // TestGradientElements compares every element of every parameter of a small model with all optional
 // parts with central differences in float64.
 func TestGradientElements(t *testing.T) {
+	modeltest.Slow(t)
 	model := &tiny{Model: &modeltest.Model{Arch: "qwen3", Layers: 2, Hidden: 8, Heads: 4, KVHeads: 2, HeadDim: 4, FFN: 12, Vocab: 19, NormEps: 1e-5, Theta: 100,
 		QKVBias: true, OutBias: true, QKNorm: true}}
 	model.Fill()

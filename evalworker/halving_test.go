@@ -15,6 +15,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/runtest"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -27,6 +28,7 @@ func guidedHealing(j *jobs.Run) {
 // TestMixes checks which mixes healing chooses among, that the one that is left is healed, and that
 // it is healed as it would be without a choice.
 func TestMixes(t *testing.T) {
+	modeltest.Slow(t)
 	folder := whole(t, healingFolder(t, guidedHealing))
 	runtest.Run(t, folder, Options{})
 	front := runtest.DecodeFront(t, folder)
@@ -71,6 +73,7 @@ func TestMixes(t *testing.T) {
 // TestAnotherMixHealsBetter lets the other mixes drop out, as if their trainings diverged, so that
 // one that was not the best before healing becomes the answer.
 func TestAnotherMixHealsBetter(t *testing.T) {
+	modeltest.Slow(t)
 	folder := whole(t, healingFolder(t, func(j *jobs.Run) {
 		guidedHealing(j)
 		j.HealLearningRate, j.HealSteps = 5e-3, 16

@@ -64,6 +64,7 @@ func TestImportedRun(t *testing.T) {
 // TestImportedMixture: llama.cpp scores a mixture of experts whose levels come from an importance
 // file.
 func TestImportedMixture(t *testing.T) {
+	modeltest.Slow(t)
 	o := Options{Threads: 1, Evaluators: map[string]evaluator.Loader{llama.Name: llama.Loader(llama.Options{Folder: llamatest.Libraries(t)})}}
 	dir := t.TempDir()
 	path, text, file := filepath.Join(dir, "m.gguf"), filepath.Join(dir, "text.txt"), filepath.Join(dir, "importance.gguf")

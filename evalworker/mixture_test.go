@@ -37,6 +37,7 @@ func mixtureRun(t *testing.T, by string) string {
 
 // TestMixtureInEngine compresses a mixture without llama.cpp, with prices from gradients.
 func TestMixtureInEngine(t *testing.T) {
+	modeltest.Slow(t)
 	o, folder := Options{Threads: 1}, mixtureRun(t, "")
 	_, err := RunLocal(t.Context(), folder, 0, o, nil)
 	require.NoError(t, err)

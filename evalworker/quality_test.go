@@ -13,6 +13,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/score"
+	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 )
@@ -20,9 +21,7 @@ import (
 // TestRealModel rounds two blocks of SmolLM2-135M-Instruct, calibrated on a book, and judges them
 // by another text. The bounds are what the present arithmetic reaches: they may only fall.
 func TestRealModel(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes 15 seconds of CPU time and downloads 270 MB")
-	}
+	modeltest.Slow(t)
 	most := map[string]float64{"cd-3b-g64": 0.0309, "sparsegpt-0.50": 0.0526}
 	w := NewWorkbench(Options{})
 	defer func() { _ = w.Close() }()

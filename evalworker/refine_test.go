@@ -75,6 +75,7 @@ func firstBlocks(t *testing.T, n int) (folder, text string) {
 // TestRefiningPays compares runs with and without refining on their held-out windows, which neither
 // the rounding nor the choice between its two forms has seen.
 func TestRefiningPays(t *testing.T) {
+	modeltest.Slow(t)
 	mixture := filepath.Join(t.TempDir(), "m.gguf")
 	runtest.WriteFile(t, mixture, modeltest.KnownMixture().Bytes())
 	short, text := firstBlocks(t, 2)
@@ -94,9 +95,6 @@ func TestRefiningPays(t *testing.T) {
 		"mixture": {func(j *jobs.Run) { j.Model, j.CalibrationTokens = mixture, 1024 }, 0.95},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if testing.Short() {
-				t.Skip("takes seconds")
-			}
 			var models []front.Model
 			banks := t.TempDir()
 			for _, refine := range []string{jobs.RefineNone, jobs.RefineAuto} {

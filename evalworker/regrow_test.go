@@ -22,6 +22,7 @@ import (
 // that its bytes stay within the size: in the result, in the count of eval and in the merged
 // weights.
 func TestRegrowth(t *testing.T) {
+	modeltest.Slow(t)
 	source, err := corpus.Read("", "")
 	if err != nil {
 		t.Fatal(err)

@@ -123,6 +123,7 @@ func TestSameFront(t *testing.T) {
 				same(t, "two slots", derived(t, folder), want)
 			})
 			t.Run("forgetful", func(t *testing.T) {
+				modeltest.Slow(t)
 				// Each activity has a new workbench and runs twice. Batches have one candidate and
 				// run in reverse order. The cache holds one window of the dense model's
 				// predictions.

@@ -31,6 +31,7 @@ func TestMain(m *testing.M) {
 // TestMixtureIsSearched compresses a model of which no more is known than the list of its matrices:
 // llama.cpp calibrates, prices and scores it, and its file is read back.
 func TestMixtureIsSearched(t *testing.T) {
+	modeltest.Slow(t)
 	o := Options{Threads: 1, Evaluators: map[string]evaluator.Loader{llama.Name: llama.Loader(llama.Options{Folder: llamatest.Libraries(t)})}}
 	path := filepath.Join(t.TempDir(), "m.gguf")
 	runtest.WriteFile(t, path, modeltest.Mixture().Bytes())

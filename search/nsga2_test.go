@@ -4,6 +4,8 @@ import (
 	"flag"
 	"slices"
 	"testing"
+
+	"github.com/paretopress/paretopress/internal/modeltest"
 )
 
 var seeds = flag.Uint64("seeds", 1, "number of seeds with which genetic algorithms are compared")
@@ -12,6 +14,7 @@ var seeds = flag.Uint64("seeds", 1, "number of seeds with which genetic algorith
 // the same budget, and checks that a table, even one that is off by a factor of 3, gives it a
 // better start.
 func TestNSGA2(t *testing.T) {
+	modeltest.Slow(t)
 	gains := map[string][]float64{}
 	for seed := range *seeds {
 		m := newSynthetic(Quant, 12, seed, 0.2)

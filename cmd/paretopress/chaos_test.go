@@ -86,6 +86,7 @@ func TestKillEverything(t *testing.T) {
 // TestKillWorkerAndServer kills the only worker three times and then the server, while the client
 // stays.
 func TestKillWorkerAndServer(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	data := t.TempDir()
 	server := serve(t, data, "0")
@@ -173,6 +174,7 @@ func TestInterrupt(t *testing.T) {
 // TestSuccessor ends the command whose server two others use, by Ctrl-C: one of them takes its
 // place, and both go on to their ends. The interrupted job stands still.
 func TestSuccessor(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	want := referenceFront(t)
 	data := t.TempDir()
@@ -201,6 +203,7 @@ func TestSuccessor(t *testing.T) {
 
 // TestResumeAfterCancel resumes a run at once after it was cancelled, with a larger budget.
 func TestResumeAfterCancel(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	data := t.TempDir()
 	server := serve(t, data, "0")
@@ -227,6 +230,7 @@ func TestResumeAfterCancel(t *testing.T) {
 // TestKillTraining kills a training with an embedded server at its writes, and interrupts it
 // once: the delta must equal the delta of an uninterrupted training.
 func TestKillTraining(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	small := []string{"finetune", "--json", "--seq-len", "64", "--max-windows", "16", "--steps", "24", "--batch", "2", "--density", "0.05", "--numerics", "exact"}
 	train := func(data string, args ...string) *program { return start(t, data, append(small, args...)...) }
@@ -268,6 +272,7 @@ func TestKillTraining(t *testing.T) {
 // TestKillSubnets kills a search for subnetworks with its server in three of its steps, and takes
 // its database away once: the front must equal that of a search that was not interrupted.
 func TestKillSubnets(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	small := []string{"nas", "--json", "--model", modeltest.Folder(t), "--text", proseFile(t), "--seq-len", "64", "--max-windows", "8", "--steps", "1", "--budget", "2000", "--widths", "32", "--no-quantize", "--numerics", "exact"}
 	data := t.TempDir()

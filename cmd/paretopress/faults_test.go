@@ -188,6 +188,7 @@ func (s *site) finish(want []byte) {
 // TestEmptiedStore empties the store of a run that is at work, as a rule of a bucket may at night:
 // first some of it and then all.
 func TestEmptiedStore(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	want := referenceFront(t)
 	dir, shared := t.TempDir(), t.TempDir()
@@ -219,6 +220,7 @@ func TestEmptiedStore(t *testing.T) {
 // TestMachines runs and heals a job on machines that share nothing but the network and a bucket,
 // and lets some things go wrong.
 func TestMachines(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	job := append(jobWith("--budget", "5000"), "--heal", "best", "--heal-steps", "3", "--model", modeltest.Folder(t), "--text", proseFile(t))
 	want := undisturbed(t, job)

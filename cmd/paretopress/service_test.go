@@ -51,6 +51,7 @@ func (s *site) await(machine string, ok func(row) bool) row {
 // text. The only worker has a full disk at first, and loses its folders later. A third machine
 // fetches the file.
 func TestSubmitAndLeave(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	job := append(tinyJob(t), "--heal", "best", "--heal-steps", "3", "--team", "red")
 	job[1], _ = modeltest.Chat(t) // whose answers the worker checks
@@ -105,6 +106,7 @@ func TestSubmitAndLeave(t *testing.T) {
 // TestTakeOver: a worker goes on with the run of a laptop that has gone, and the laptop gets the
 // result when it is back. The worker has a key that the laptop lacks.
 func TestTakeOver(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	job := tinyJob(t)
 	want := undisturbed(t, job)
@@ -228,6 +230,7 @@ func TestServicePage(t *testing.T) {
 
 // TestDriveAway takes the drive of a store away during a job, which leaves an empty mount point.
 func TestDriveAway(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	s := newSite(t, 0, rand.New(rand.NewPCG(chaos, 10)))
 	drive := filepath.Join(t.TempDir(), "store")

@@ -18,6 +18,7 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -46,6 +47,7 @@ func sharedOut(t *testing.T, folder string) (*evalworker.Workbench, *jobs.Shares
 // TestMemoryIsShared prepares a job with a budget of memory: its answer and its cache fit into
 // that, and no other pair of types leaves weights with a smaller sum of costs.
 func TestMemoryIsShared(t *testing.T) {
+	modeltest.Slow(t)
 	folder := runtest.NewFolder(t, jobs.Builtin, func(j *jobs.Run) {
 		j.Method, j.QuantMethod, j.Group, j.Target, j.Deployable = jobs.MethodGuided, "", 0, "", ""
 		j.Types, j.Memory, j.Context, j.SeqLen, j.Budget = []string{"q8_0", "q5_0", "q4_K", "q3_K", "q2_K"}, "3.9MB", "512", 64, 100

@@ -39,6 +39,7 @@ func scalesFolder(t *testing.T) string {
 // nothing but scales: levels keep their form and size, and their decoded weights are those that were
 // trained, bit for bit. An interrupted training comes to the same delta.
 func TestFinetuneScales(t *testing.T) {
+	modeltest.Slow(t)
 	folder := scalesFolder(t)
 	plan, err := NewPlan(t.Context(), trainingtest.Job(t, folder), nil)
 	if err != nil {

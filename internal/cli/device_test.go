@@ -22,6 +22,7 @@ import (
 
 // TestSpeed runs a job for a device on which the best types are slow.
 func TestSpeed(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	env, dir := dataEnv(t), t.TempDir()
 	phone, text := filepath.Join(dir, "phone.json"), filepath.Join(dir, "text")
@@ -75,6 +76,7 @@ func TestSpeed(t *testing.T) {
 // TestSpeedOfCache: with --memory a cache that is slow on the device is not taken, and a file that
 // is larger than the card is started with the line that splits it.
 func TestSpeedOfCache(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	env, text := dataEnv(t), filepath.Join(t.TempDir(), "text")
 	require.NoError(t, os.WriteFile(text, modeltest.Prose(1024), 0o644))

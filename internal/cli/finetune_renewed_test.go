@@ -5,11 +5,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/paretopress/paretopress/internal/modeltest"
 )
 
 // TestTrainingOfTheNextNight checks that the same command trains again if a file has changed since,
 // and finds its last training if none has.
 func TestTrainingOfTheNextNight(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	env, text, config := dataEnv(t), filepath.Join(t.TempDir(), "notes.txt"), filepath.Join(t.TempDir(), "levels")
 	args := []string{"finetune", "--text", text, "--config", config, "--seq-len", "32", "--max-windows", "12", "--steps", "1", "--batch", "1", "--density", "0.01"}

@@ -18,6 +18,7 @@ import (
 
 // TestLibraryWritesTheSame compares the command with the library, by itself and as a workflow.
 func TestLibraryWritesTheSame(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	model, text := modeltest.Chat(t)
 	job := paretopress.Job{Settings: map[string]string{"model": model, "text": text, "target": "bpw=5", "seq-len": "64", "types": "q4_0,q8_0", "budget": "2000"}}

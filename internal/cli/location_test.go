@@ -16,6 +16,7 @@ var smallRun = []string{"run", "--space", "drop", "--method", "random", "--seq-l
 
 // TestJobInTwoPlaces gives the same job with and without --out, in both orders.
 func TestJobInTwoPlaces(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	env, dir := dataEnv(t), t.TempDir()
 	in := func(out string) []string { return append(smallRun[:len(smallRun):len(smallRun)], "--out", out) }

@@ -54,6 +54,7 @@ func TestRunForMLX(t *testing.T) {
 }
 
 func TestRunMixtureForMLX(t *testing.T) {
+	modeltest.Slow(t)
 	source := modeltest.ConvertedFamilies()["qwen3_5_moe"].Folder(t)
 	r := call(t, dataEnv(t), "run", source, "--deployable", "mlx", "--bpw", "5", "--types", "8b-g32,3b-g32", "--text", proseFile(t), "--seq-len", "64", "--calibration-tokens", "512", "--budget", "1000")
 	require.Zero(t, r.code, r.err)

@@ -16,6 +16,7 @@ import (
 // TestNAS makes all steps on a tiny model, with a small budget, and gives the command again. By its
 // speed command no subnetwork is faster than another, as it can seem on a busy machine.
 func TestNAS(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	if _, err := os.Stat("/bin/sh"); err != nil {
 		t.Skip("a shell is needed: ", err)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/paretopress/paretopress/internal/modeltest"
 )
 
 // otherWeights returns a file of weights with the last one changed.
@@ -18,6 +20,7 @@ func otherWeights(file string) string {
 // TestModelOfTheNextNight gives one command every night, whose model on the hub gets another README
 // at first, which changes nothing, and then other weights, which are another job.
 func TestModelOfTheNextNight(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	s, _, env := hubEnv(t)
 	files, out := builtinFiles(t), filepath.Join(t.TempDir(), "out")
@@ -57,6 +60,7 @@ func TestModelOfTheNextNight(t *testing.T) {
 
 // TestMovedModel gives finished runs another file after the folder of their model was renamed.
 func TestMovedModel(t *testing.T) {
+	modeltest.Slow(t)
 	env, dir := dataEnv(t), t.TempDir()
 	t.Chdir(dir)
 	files := builtinFiles(t)

@@ -30,6 +30,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/devserver"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/flowtest"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -255,6 +256,7 @@ func untilCancelled(ctx context.Context, cancelled *atomic.Int32, p payload.Prog
 
 // TestRuns carries out runs of every kind on a real server.
 func TestRuns(t *testing.T) {
+	modeltest.Slow(t)
 	t.Parallel()
 	s := start(t, devserver.Options{DataDir: t.TempDir(), UIPort: -1})
 	defer stop(t, s)

@@ -139,7 +139,7 @@ var tests = map[string][]string{
 	"export":                     {"engine", "prune", "quant", "internal/builtin", "internal/modeltest"}, // to evaluate the exported files
 	"bank":                       {"model", "internal/float16"},
 	"level":                      {"internal/obs/obstest", "engine"},
-	"search":                     {"engine", "level", "model"}, // an example from a model to its answer
+	"search":                     {"engine", "internal/modeltest", "level", "model"}, // an example from a model to its answer
 	"nas":                        {"internal/obs/obstest"},
 	"prune":                      {"internal/obs/obstest"},
 	"quant":                      {"internal/obs/obstest"},
@@ -151,14 +151,14 @@ var tests = map[string][]string{
 	"internal/hub":               {"internal/hub/hubtest"},
 	"internal/collection":        {"internal/hub/hubtest", "internal/modeltest"},
 	"internal/metrics":           {"workflows/flowtest"},
-	"internal/devserver":         {"workflows/flowtest", "internal/codec", "internal/jobs", "workflows/payload"},
+	"internal/devserver":         {"workflows/flowtest", "internal/codec", "internal/jobs", "internal/modeltest", "workflows/payload"},
 	"internal/packed":            {"internal/kernel/kerneltest"},
 	"internal/llama":             {"internal/llama/llamatest", "internal/modeltest"},
 	"evalworker/training":        {"evalworker/training/trainingtest", "internal/modeltest"},
 	"evalworker/evaluator/llama": {"internal/llama/llamatest", "internal/modeltest", "level", "model/gguf"},
 	"evalworker/forecast":        {"evalworker", "evalworker/runtest", "internal/modeltest"},
 	"evalworker/inputs":          {"evalworker/runtest", "internal/modeltest"},
-	"evalworker/price":           {"evalworker", "evalworker/runtest", "workflows"},
+	"evalworker/price":           {"evalworker", "evalworker/runtest", "internal/modeltest", "workflows"},
 	"evalworker/remote":          {"internal/modeltest"},
 	"evalworker/results":         {"evalworker", "evalworker/runtest", "internal/modeltest"},
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/llama/llamatest"
+	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 )
@@ -14,9 +15,7 @@ import (
 // TestArchitectures rounds all matrices of models that this program does not know: the file that
 // export writes must score what the candidate did.
 func TestArchitectures(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes a dozen models")
-	}
+	modeltest.Slow(t)
 	p := pool(t)
 	windows := [][]int32{make([]int32, 40)}
 	for i := range windows[0] {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/device"
 	"github.com/paretopress/paretopress/internal/llama/llamatest"
+	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
 )
@@ -13,6 +14,7 @@ import (
 // TestTypes times two types on a small model. Other tests run meanwhile, so only the order of
 // magnitude is checked.
 func TestTypes(t *testing.T) {
+	modeltest.Slow(t)
 	watch, err := NewStopwatch(t.Context(), Options{Folder: llamatest.Libraries(t), Getenv: func(string) string { return "" }}, 1)
 	if err != nil {
 		t.Fatal(err)
