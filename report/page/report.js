@@ -196,7 +196,9 @@ function drawLevels(width) {
 
 // drawCosts plots the cost of the smallest level of each unit.
 function drawCosts(width) {
-  const cells = chosen.run.units.filter(u => u.levels.at(-1).cost > 0).map(u => ({
+  // Levels that only a preset has come last, without a cost.
+  const priced = chosen.run.units.map(u => ({...u, levels: u.levels.filter(l => l.cost !== undefined)}));
+  const cells = priced.filter(u => u.levels.at(-1)?.cost > 0).map(u => ({
     ...place(u.name), value: u.levels.at(-1).cost, title: [u.name, ...u.levels.map(l => `${l.name}: ${number(l.cost)}`)].join("\n"),
   })).filter(c => c.block !== undefined);
   byId("costs-section").hidden = cells.length === 0;
@@ -206,7 +208,7 @@ function drawCosts(width) {
     c.label = thousandths(c.value);
     c.light = Math.log(c.value / low) > 0.6 * Math.log(high / low);
   }
-  byId("costs-scale").replaceChildren(scale(thousandths(low), thousandths(high), "thousandths of a nat a token, by block"));
+  byId("costs-scale").replaceChildren(scale(thousandths(low), thousandths(high), "thousandths of KL, by block"));
   return drawMap("Cost of each part", cells, width, {type: "log"});
 }
 
