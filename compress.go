@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/temporal"
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/internal/catalog"
@@ -20,11 +22,13 @@ import (
 //
 // All work is stored as it is done. The same call, or the command with --resume, goes on after ctx
 // was cancelled or the process was killed; a job that is done returns at once. A job that was Quick
-// goes on to a better file when it is given again without that.
+// goes on to a better file when it is given again without that. Without a client, a call waits for
+// another one that works on the same run.
 //
 // With an error, the result still has the run's ID and Folder once these are known, and the best
 // files so far if there are any. Errors in the job match [ErrUsage]; see also [SettingOf].
-func Compress(ctx context.Context, job Job, o Options) (Result, error) {
+func Compress(ctx context.Context, job Job, o Options) (_ Result, err error) {
+	defer classify(&err)
 	rs, err := o.resolver()
 	if err != nil {
 		return Result{}, err
@@ -51,10 +55,7 @@ func Compress(ctx context.Context, job Job, o Options) (Result, error) {
 		}
 		err = ui.OrInterrupted(ctx, err)
 	default:
-		if err = errors.Join(p.NoteLimits(), catalog.MarkStopped(p.Folder, catalog.StateKilled)); err == nil { // if this process dies
-			end, err = w.Run(ctx, p.Input(), rs.Watch)
-		}
-		err = noteEnd(ctx, p.Folder, err)
+		end, err = inProcess(ctx, rs, p, w)
 	}
 	for _, note := range end.Checked.Notes {
 		rs.Say("%s", note)
@@ -84,16 +85,24 @@ func begin(ctx context.Context, rs *resolve.Resolver, job Job, out string) (p re
 	return p, false, rs.Catalog.Create(p.Location, p.Write)
 }
 
-// noteEnd notes in the folder of a run how its work has ended, for the command jobs, and returns
-// the error of the call.
-func noteEnd(ctx context.Context, folder string, err error) error {
+// inProcess carries a run out without a server. Its folder tells the command jobs that it is at
+// work, and then how it has ended.
+func inProcess(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, w *evalworker.Workbench) (end payload.RunResult, err error) {
+	release, err := rs.Catalog.Claim(ctx, p.Folder)
+	if err != nil {
+		return end, err
+	}
+	defer release()
+	if err = errors.Join(p.NoteLimits(), catalog.MarkStopped(p.Folder, catalog.StateKilled)); err == nil { // if this process dies
+		end, err = w.Run(ctx, p.Input(), rs.Watch)
+	}
 	switch {
 	case err == nil:
-		return catalog.MarkStopped(folder, "")
+		return end, catalog.MarkStopped(p.Folder, "")
 	case ctx.Err() != nil:
-		return errors.Join(ctx.Err(), catalog.MarkStopped(folder, catalog.StateInterrupted))
+		return end, errors.Join(ctx.Err(), catalog.MarkStopped(p.Folder, catalog.StateInterrupted))
 	}
-	return errors.Join(err, catalog.MarkFailed(folder, err))
+	return end, errors.Join(err, catalog.MarkFailed(p.Folder, err))
 }
 
 // pollInterval is the time between two questions about the progress of a workflow.
@@ -120,11 +129,16 @@ func onServer(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, c cl
 			if err == nil {
 				err = c.GetWorkflow(ctx, p.ID, "").Get(ctx, &end)
 			}
+			if temporal.IsCanceledError(err) {
+				return end, fmt.Errorf("%s was cancelled on the server: %w", p.ID, context.Canceled)
+			}
 			return end, workflows.Cause(err)
 		case <-tick:
 		}
 		status, _ := workflows.GetStatus(ctx, c, p.ID) // the next question may be answered
-		if status.Phase == payload.PhaseSearch && status.Search != nil {
+		if status.Paused {
+			rs.Watch("paused", payload.Progress{})
+		} else if status.Phase == payload.PhaseSearch && status.Search != nil {
 			rs.Watch(payload.PhaseSearch, status.Search.Progress(status.Budget))
 		}
 		for _, a := range status.Pending {

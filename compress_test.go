@@ -185,3 +185,15 @@ func TestFromAnotherModule(t *testing.T) {
 	require.NotContains(t, packages, "aws-sdk")
 	require.NotContains(t, packages, "cloud.google.com/go/storage")
 }
+
+// TestBadInputsAreUsage gives files that no other attempt would make better.
+func TestBadInputsAreUsage(t *testing.T) {
+	job, o := small(t), paretopress.Options{Data: t.TempDir()}
+	_, err := paretopress.Evaluate(t.Context(), paretopress.Evaluation{Model: job.Model, Text: job.Text, Teacher: "nowhere"}, o)
+	require.ErrorIs(t, err, paretopress.ErrUsage)
+	_, err = paretopress.Compress(t.Context(), paretopress.Job{Model: "README.md"}, o)
+	require.ErrorIs(t, err, paretopress.ErrUsage)
+	require.NoError(t, os.WriteFile(job.Text, modeltest.Prose(100), 0o644))
+	_, err = paretopress.Compress(t.Context(), job, o)
+	require.ErrorIs(t, err, paretopress.ErrUsage)
+}

@@ -31,7 +31,8 @@ type Job struct {
 	// Force compresses a model even if it fits into Size as it is.
 	Force bool
 	// Settings has any other key of a run's job.yaml, with its value as the flag of that name takes
-	// it: {"deployable": "vllm", "calibration-tokens": "32k"}. docs/job.md lists them.
+	// it: {"deployable": "vllm", "calibration-tokens": "32k", "target": "bpw=4"}. Flags that say where
+	// a job runs, such as --store and --max-memory, are no such keys.
 	Settings map[string]string
 }
 
@@ -46,11 +47,13 @@ func (j Job) request(out string) (r resolve.RunRequest, err error) {
 	if j.Time != 0 {
 		settings["time"] = j.Time.String()
 	}
+	size := cmp.Or(j.Size, settings["size"])
+	delete(settings, "size")
 	var typed []resolve.Setting
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		typed = append(typed, resolve.Setting{Key: key, Value: settings[key]})
 	}
-	r = resolve.RunRequest{Size: j.Size, Files: true, Quick: &j.Quick, Force: j.Force, NoCheck: j.NoCheck}
+	r = resolve.RunRequest{Size: size, Files: true, Quick: &j.Quick, Force: j.Force, NoCheck: j.NoCheck}
 	r.Request, err = resolve.NewRequest[jobs.Run](resolve.File{}, typed, nil)
 	r.Out, r.Resume = out, true
 	return r, err

@@ -31,7 +31,8 @@ type Score struct {
 
 // Evaluate scores a model on a text, as the command eval does: a GGUF file with its inputs rounded
 // as in llama.cpp.
-func Evaluate(ctx context.Context, e Evaluation, o Options) (Score, error) {
+func Evaluate(ctx context.Context, e Evaluation, o Options) (_ Score, err error) {
+	defer classify(&err)
 	rs, err := o.resolver()
 	if err != nil {
 		return Score{}, err
@@ -62,7 +63,8 @@ type Checking struct {
 // Check finds out whether files answer as their original does, as the command check does: in
 // llama.cpp, if its libraries are found. It returns a result for each file. One that fails is no
 // error: see [check.Result.Passed].
-func Check(ctx context.Context, c Checking, o Options) ([]check.Result, error) {
+func Check(ctx context.Context, c Checking, o Options) (_ []check.Result, err error) {
+	defer classify(&err)
 	rs, err := o.resolver()
 	if err != nil {
 		return nil, err

@@ -2,7 +2,6 @@ package paretopress
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -52,27 +51,12 @@ type Options struct {
 
 // Progress says how far a step has come. The step "search" is the search as a whole, as the command
 // and the Temporal UI show it: in tokens of its budget or seconds of its time, with the best KL so
-// far in Note.
+// far in Note. The step "paused" is a workflow that somebody has paused.
 type Progress struct {
 	Step        string // such as download, BuildLevels or Refine; steps may come again
 	Done, Total int64  // Total is 0 while it is not known
 	Unit        string // of both, such as blocks
 	Note        string // what is being worked on; may be empty
-}
-
-// ErrUsage matches the errors in what was asked for, as opposed to failures of the work.
-var ErrUsage = fault.ErrUsage
-
-// ErrChanged matches the error of a run whose model or text has changed since it began.
-var ErrChanged = fault.ErrChanged
-
-// SettingOf returns the setting that an error is about, by the name of its flag without the dashes,
-// or "" if it is not about a single one.
-func SettingOf(err error) string {
-	if bad, ok := errors.AsType[*fault.SettingError](err); ok {
-		return bad.Key
-	}
-	return ""
 }
 
 // resolver returns the resolver of a call, whose models the caller must close.

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"io/fs"
 	"os"
@@ -10,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -28,7 +30,8 @@ func copyJob(from, to, id string, old []string) error {
 		if err := os.CopyFS(tmp, os.DirFS(from)); err != nil {
 			return err
 		}
-		if err := jobs.WriteID(tmp, id); err != nil {
+		// The copy keeps its file in its own folder, wherever the original has put another.
+		if err := cmp.Or(jobs.WriteID(tmp, id), evalworker.SetNamed(tmp, "")); err != nil {
 			return err
 		}
 		return filepath.WalkDir(tmp, func(path string, d fs.DirEntry, err error) error {

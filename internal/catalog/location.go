@@ -161,7 +161,7 @@ func (cat *Catalog) Locate(k Kind, name string, key []byte, at Where, keyIn func
 	if err != nil {
 		return p, err
 	}
-	if row.State != StateDone {
+	if !row.Done() {
 		return p, fault.Usage("this job was started in %s; continue it with: paretopress %s --resume --out %s", earlier, k.Command, jobs.ShellWord(earlier))
 	}
 	cat.Say("copying what was done in %s to %s", earlier, p.Folder)

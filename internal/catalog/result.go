@@ -2,10 +2,12 @@ package catalog
 
 import (
 	"path/filepath"
+	"time"
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/rundir"
+	"github.com/paretopress/paretopress/internal/jobdir"
 )
 
 // Absolute makes the paths of configurations absolute.
@@ -52,4 +54,18 @@ func ReadResult(folder string) (front.Front, error) {
 		f.Files[i].Path = path
 	}
 	return f, err
+}
+
+// Writer returns the folder of the last run that was started with --out naming the GGUF file at
+// path, or "" if there is none.
+func (cat *Catalog) Writer(path string) (folder string) {
+	path, _ = filepath.Abs(path)    // what has no absolute path is no run's
+	_, folders, _ := cat.ListRuns() // nor is anything without a list of runs
+	var last time.Time
+	for _, f := range folders {
+		if at := Changed(f, jobdir.Named); evalworker.Named(f) == path && at.After(last) {
+			folder, last = f, at
+		}
+	}
+	return folder
 }

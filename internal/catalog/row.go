@@ -19,6 +19,9 @@ const (
 	StateQuick = "done (quick)" // a run with its first files, which were all that it was asked for
 )
 
+// StateRunning is the state of a job that is at work.
+const StateRunning = "running"
+
 // Row is a line of jobs list: a run or a training.
 type Row struct {
 	ID     string `json:"id"`
@@ -58,6 +61,9 @@ func ReadRow(id, folder string) (Row, error) {
 	// A job that is done may have been extended and interrupted.
 	if why := StopReason(folder); err == nil && (why == StateInterrupted || why != "" && row.State != StateDone) {
 		row.State, row.Phase, row.Why = why, "", WhyFailed(folder)
+	}
+	if Claimed(folder) != nil {
+		row.State, row.Phase, row.Why = StateRunning, "", "in a Go program"
 	}
 	row.Started = Changed(folder, jobdir.ID)
 	if row.Done() {

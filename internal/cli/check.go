@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -60,6 +61,9 @@ chance explains.`,
 
 // check checks files, or the files of a run.
 func (s *session) check(ctx context.Context, args []string, cf resolve.CheckOptions) error {
+	if cf.Teacher == "" {
+		args[0] = cmp.Or(s.catalog.Writer(args[0]), args[0])
+	}
 	run, files, err := s.checkedRun(args, cf.Teacher != "")
 	if err != nil {
 		return err

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/launch"
 	"github.com/paretopress/paretopress/internal/publish"
+	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/workflows"
 )
@@ -30,8 +30,8 @@ var exitCodes = []struct {
 	code    int
 	meaning string
 }{
-	{exitOK, "done, now or before"},
-	{exitFailed, "failed: what the message names must be mended first"},
+	{exitOK, "done, or already was"},
+	{exitFailed, "failed: fix the problem that the message names"},
 	{exitUsage, "wrong usage, or a job that waits for --resume"},
 	{exitChanged, "the model, a text or the questions of a run have changed since it began"},
 	{exitNothingNew, "publish found nothing new: nothing to write or upload, or no stale collection"},
@@ -52,7 +52,7 @@ func exitCode(ctx context.Context, err error) int {
 		return exitChanged
 	case errors.Is(err, publish.ErrNothingNew):
 		return exitNothingNew
-	case launch.MayPass(err):
+	case resolve.MayPass(err):
 		return exitLater
 	}
 	return exitFailed

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -16,13 +17,13 @@ func (s *session) frontCommand() *cobra.Command {
 	var csv bool
 	cmd := &cobra.Command{
 		Use:   "front RUN",
-		Short: "Print the front of a run, from its folder",
+		Short: "List the best models that a run has found for each size",
 		Args:  exactArgs(1, "the id or the folder of a run"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if csv && s.JSON {
 				return fault.Usage("--csv and --json both print the front; give one of them")
 			}
-			folder, err := s.catalog.FindRun(args[0])
+			folder, err := s.catalog.FindRun(cmp.Or(s.catalog.Writer(args[0]), args[0]))
 			if err != nil {
 				return err
 			}

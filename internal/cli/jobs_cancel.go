@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,7 +32,7 @@ func (e idleError) Error() string {
 // idle returns the error for a job that is not at work.
 func (s *session) idle(id, folder string) error {
 	row, err := catalog.ReadRow(id, folder)
-	if err != nil {
+	if err = cmp.Or(catalog.Claimed(folder), err); err != nil {
 		return err
 	}
 	return idleError{row: row, resume: s.launcher.ResumeCommand(id)}

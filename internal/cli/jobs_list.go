@@ -8,6 +8,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/launch"
+	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/internal/ui"
 )
 
@@ -122,7 +123,7 @@ func (s *session) jobsList(ctx context.Context, team string) error {
 // as while the command ends that runs it. It says so: what is known of jobs is then what their
 // folders say.
 func (s *session) withoutServer(ctx context.Context, err error) bool {
-	if s.launcher.Elsewhere() || ctx.Err() != nil || !launch.MayPass(err) {
+	if s.launcher.Elsewhere() || ctx.Err() != nil || !resolve.MayPass(err) {
 		return false
 	}
 	s.Say("the server of this data folder does not answer; the states are those that the folders have")

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +59,7 @@ func (s *session) removeJob(ctx context.Context, name string, all bool) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := s.launcher.UseJobServer(folder); err != nil {
+	if err := cmp.Or(catalog.Claimed(folder), s.launcher.UseJobServer(folder)); err != nil {
 		return err
 	}
 	if b, err := s.launcher.Connect(ctx); err == nil {

@@ -3,17 +3,22 @@ package cli
 import (
 	"bytes"
 	"context"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/log"
 
 	"github.com/paretopress/paretopress"
 	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/devserver"
 	"github.com/paretopress/paretopress/internal/modeltest"
+	"github.com/paretopress/paretopress/workflows"
 )
 
 // TestLibraryWritesTheSame compares the command with the library, by itself and as a workflow.
@@ -68,4 +73,44 @@ func TestLibraryWritesTheSame(t *testing.T) {
 		_, err = c.DescribeWorkflowExecution(t.Context(), got.ID, "")
 		require.Equal(t, on != nil, err == nil, "it was a workflow")
 	}
+}
+
+// TestLibraryAtWork holds a call of the library in its first step, while commands and a second call
+// turn to its run.
+func TestLibraryAtWork(t *testing.T) {
+	t.Parallel()
+	env, out := dataEnv(t), filepath.Join(t.TempDir(), "run")
+	model, text := modeltest.Chat(t)
+	job := paretopress.Job{Model: model, Text: text, Quick: true, Settings: map[string]string{"size": "36kB", "seq-len": "64", "types": "q4_0,q8_0"}}
+	o := paretopress.Options{Data: env["PARETOPRESS_DATA"], Out: out}
+	held := false
+	first := o
+	first.Progress = func(p paretopress.Progress) {
+		if held || p.Step != workflows.ActivityPrepare {
+			return
+		}
+		held = true
+		assert.Contains(t, call(t, env, "jobs", "--json").out, `"state": "running"`)
+		for _, args := range [][]string{{"jobs", "rm", out}, {"jobs", "cancel", out}, {"run", "--resume", "--out", out}} {
+			r := call(t, env, args...)
+			assert.Equal(t, exitLater, r.code, "%v: %s", args, r.err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		second := o
+		second.Progress = func(p paretopress.Progress) { assert.NotEqual(t, workflows.ActivityPrepare, p.Step) }
+		_, err := paretopress.Compress(ctx, job, second)
+		assert.ErrorIs(t, err, context.DeadlineExceeded)
+	}
+	_, err := paretopress.Compress(t.Context(), job, first)
+	require.NoError(t, err)
+	require.True(t, held)
+	require.Contains(t, call(t, env, "jobs").out, catalog.StateQuick)
+
+	o.Client, err = client.NewLazyClient(client.Options{HostPort: closedPort(t), Logger: log.NewStructuredLogger(slog.New(slog.DiscardHandler))})
+	require.NoError(t, err)
+	defer o.Client.Close()
+	job.Quick = false
+	_, err = paretopress.Compress(t.Context(), job, o)
+	require.ErrorIs(t, err, paretopress.ErrUnavailable)
 }

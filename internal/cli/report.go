@@ -110,9 +110,12 @@ func (s *session) report(ctx context.Context, names []string, to reportFiles, po
 	if err := cmp.Or(checkFigure("plot", to.plot), checkFigure("map", to.layers)); err != nil {
 		return err
 	}
+	if !slices.ContainsFunc(names, func(name string) bool { return !isModelFile(name) }) {
+		names[0] = cmp.Or(s.catalog.Writer(names[0]), names[0])
+	}
 	refs := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isModelFile(name) })
 	if names = slices.DeleteFunc(names, isModelFile); len(names) == 0 {
-		return fault.Usage("report draws files beside a run: name one, or compare them by paretopress check FILE… --teacher ORIGINAL")
+		return fault.Usage("a report shows GGUF files only beside a run: name a run too, or compare the files with: paretopress check FILE… --teacher ORIGINAL")
 	}
 	if to == (reportFiles{}) && len(names) > 1 {
 		return fault.BadSetting("out", "several runs need the name of a file")

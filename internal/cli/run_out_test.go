@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -49,6 +50,16 @@ func TestOutNamesTheFile(t *testing.T) {
 		require.Contains(t, r.err, want)
 	}
 	require.Equal(t, "GGUF of mine", read(mine))
+
+	for _, command := range [][]string{{"front", out}, {"report", out, "--quick"}, {"check", out, "--max-tokens", "1", "--evaluator", "engine"}} {
+		r := call(t, env, command...)
+		require.NotEqual(t, exitUsage, r.code, "%v: %s", command, r.err)
+	}
+	elsewhere := filepath.Join(dir, "elsewhere")
+	require.Equal(t, elsewhere, filepath.Dir(object(t, env, append(slices.Clone(run), elsewhere)...)["file"].(string)), "a quick run is copied")
+	r = call(t, env, append(tinyQuick(t), "28kB", "--out", out, "--json")...)
+	require.Contains(t, r.err, "replaces "+out+"; the file that is there now stays in "+o["folder"].(string))
+	require.Contains(t, r.out, fmt.Sprintf(`"file_bytes": %d`, len(read(out))))
 }
 
 // The quality of a file that LoRA has healed is that with its adapter, so its commands load it.

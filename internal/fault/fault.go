@@ -20,6 +20,8 @@ var (
 	ErrChanged = errors.New("an input changed since the work began")
 	// ErrDamaged marks a damaged file in the folder of a run or training.
 	ErrDamaged = errors.New("the file is damaged")
+	// ErrUnavailable marks what is busy or does not answer now, but may later.
+	ErrUnavailable = errors.New("try again later")
 )
 
 // classified is an error of one of the kinds above. The kind is not part of its text.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/paretopress/paretopress/internal/fault"
 )
 
 // ErrPermanent marks errors that trying again does not fix: a reference to something that does not
@@ -13,7 +15,7 @@ var ErrPermanent = errors.New("hub: the model is not available")
 
 // ErrTemporary marks errors that may be gone at another time: the hub does not answer, breaks off
 // or asks to come back later.
-var ErrTemporary = errors.New("hub: try again later")
+var ErrTemporary = fault.Mark(fault.ErrUnavailable, errors.New("hub: try again later"))
 
 // permanentError is an error that matches ErrPermanent without saying so in its text.
 type permanentError struct{ error }
@@ -30,5 +32,5 @@ type temporaryError struct {
 	past  bool          // the requested range begins after the end of the file
 }
 
-func (temporaryError) Is(target error) bool { return target == ErrTemporary }
+func (temporaryError) Is(target error) bool { return errors.Is(ErrTemporary, target) }
 func (p temporaryError) Unwrap() error      { return p.error }

@@ -38,6 +38,7 @@ const (
 	RunJob      = "job.yaml"          // the job with its defaults
 	Limits      = "limits.json"       // budget and time, if they were changed
 	Quick       = "quick"             // empty: the run stops at its first file
+	Busy        = "busy"              // empty: locked by a Go program that works on the run without a server
 	Named       = "named-file"        // the path that --out gives for a copy of the run's GGUF file
 	Journal     = "journal.json"      // how far the folder has come in its journal in the store
 	Text        = "text.txt"          // the text of a job that names none
@@ -157,6 +158,7 @@ var table = []entry{
 	{name: Imatrix, in: Run, traits: Travels},
 	{name: Text, in: Run},
 	{name: Quick, in: Run, traits: Local},
+	{name: Busy, in: Run, traits: Early | Local},
 	{name: Named, in: Run, traits: Early | Replaced | Local},
 	{name: Journal, in: Run, traits: Local},
 	{name: Detached, in: Run, traits: Local},

@@ -131,7 +131,7 @@ func (ln *Launcher) temporalFile() string {
 var ErrNoServer = errors.New("no server is running")
 
 // errNoAnswer means that nothing answers at the address of a server.
-var errNoAnswer = errors.New("no Temporal server answers")
+var errNoAnswer = fault.Mark(fault.ErrUnavailable, errors.New("no Temporal server answers"))
 
 // errNoNamespace means that the server lacks the namespace that the user named.
 var errNoNamespace = errors.New("no namespace")

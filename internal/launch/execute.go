@@ -50,7 +50,7 @@ type Ports struct{ Server, UI int }
 // end and prints the result.
 func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 	k, p, workers := o.Kind, o.At, o.Workers
-	if err := cmp.Or(ln.OpenStore(ctx, p.Folder), ln.Team.check()); err != nil {
+	if err := cmp.Or(catalog.Claimed(p.Folder), ln.OpenStore(ctx, p.Folder), ln.Team.check()); err != nil {
 		return err
 	}
 	if p.Exists {
@@ -148,7 +148,7 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 	}
 	if b.Embedded() {
 		for _, other := range b.others(ctx, p.ID) {
-			ln.Say("also    %s stops with this command, unless another one follows it; go on with: %s", other, ln.ResumeCommand(other))
+			ln.Say("also    %s uses this server, which stops now; unless its own command is still running, continue it with: %s", other, ln.ResumeCommand(other))
 		}
 	}
 	if err != nil && !workflows.Resumable(err) && len(ln.Resolver.Commands) == 0 { // a command can be mended

@@ -137,7 +137,7 @@ func (b *Backend) LiveRow(ctx context.Context, row *catalog.Row) error {
 		row.State, row.Why = errOtherKey.Error(), ui.OneLine(err)
 		return nil
 	}
-	row.State, row.Why = "running", ""
+	row.State, row.Why = catalog.StateRunning, ""
 	st, err := b.Status(ctx, row.ID)
 	if err != nil || st.Waiting(time.Now()) { // queries are answered by workers
 		row.State = "waiting for a worker"

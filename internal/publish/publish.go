@@ -19,7 +19,6 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/internal/launch"
 	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/internal/summary"
 	"github.com/paretopress/paretopress/internal/ui"
@@ -120,7 +119,7 @@ func (p *publication) publish(ctx context.Context) (err error) {
 			p.Say("note    %s was created for this upload and is still empty: repeat the command, or delete it in its settings", to.URL)
 		}
 	}()
-	if err == nil || launch.MayPass(err) { // so that --stale knows of this call if it does not end
+	if err == nil || resolve.MayPass(err) { // so that --stale knows of this call if it does not end
 		_, failed := p.remember(false)
 		err = cmp.Or(err, failed)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/inputs"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/model"
@@ -39,6 +40,9 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	}
 	if err := checkDisk(p.Folder, on.Files); err != nil {
 		return err
+	}
+	if other := rs.Catalog.Writer(p.named); other != "" && catalog.Exists(p.named) {
+		rs.Say("note    this run replaces %s; the file that is there now stays in %s", p.named, other)
 	}
 	rs.SayTemplate(p.Job, ck)
 	rs.SayImportance(p.Job, ck)

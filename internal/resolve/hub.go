@@ -31,7 +31,7 @@ func (rs *Resolver) FetchModel(ctx context.Context, ref string) (pinned, path st
 	given := ref
 	if ref = hub.Find(given); !hub.IsRef(ref) {
 		if _, err := os.Stat(ref); ref != "" && ref != jobs.Builtin && errors.Is(err, fs.ErrNotExist) {
-			return "", "", errors.New(Absent(ref))
+			return "", "", fault.Mark(ErrAbsent, errors.New(Absent(ref)))
 		}
 		rs.warnOfModel(ref, ref)
 		return ref, ref, nil

@@ -6,13 +6,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/paretopress/paretopress/evalworker"
-	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
 
@@ -24,7 +21,7 @@ func (rs *Resolver) takeNamed(r *RunRequest) (err error) {
 		return nil
 	}
 	if r.Away {
-		return fault.BadSetting("out", "a job that is handed over writes no file on this machine; leave --out out, and fetch the file with: paretopress export ID best --out %s", jobs.ShellWord(r.Out))
+		return fault.BadSetting("out", "a job that is handed over writes no file on this machine; omit --out, and fetch the file with: paretopress export ID best --out %s", jobs.ShellWord(r.Out))
 	}
 	if r.named, err = filepath.Abs(r.Out); err != nil {
 		return err
@@ -32,17 +29,10 @@ func (rs *Resolver) takeNamed(r *RunRequest) (err error) {
 	if r.Out = ""; r.namesJob() || !r.Resume {
 		return nil
 	}
-	_, folders, err := rs.Catalog.ListRuns()
-	var last time.Time
-	for _, folder := range folders {
-		if at := catalog.Changed(folder, jobdir.Named); evalworker.Named(folder) == r.named && at.After(last) {
-			r.Out, last = folder, at
-		}
+	if r.Out = rs.Catalog.Writer(r.named); r.Out == "" {
+		return fault.BadSetting("resume", "no run in %s writes %s; paretopress jobs lists those that can be resumed", rs.Catalog.RunsDir(), r.named)
 	}
-	if err == nil && r.Out == "" {
-		err = fault.BadSetting("resume", "no run in %s writes %s; paretopress jobs lists those that can be resumed", rs.Catalog.RunsDir(), r.named)
-	}
-	return err
+	return nil
 }
 
 // checkNamed returns an error if a job cannot end with its file at the named path.

@@ -42,7 +42,7 @@ func (p RunPlan) Notes() []string {
 		notes = append(notes, export.RotationNote)
 	}
 	if catalog.Folded(p.Folder) {
-		notes = append(notes, "scales are folded into the norms, so LoRA adapters made for the original do not fit; --fold none makes a file that they fit")
+		notes = append(notes, "scales are folded into the norms, so LoRA adapters made for the original do not work with this file; with --fold none they do")
 	}
 	return notes
 }

@@ -45,7 +45,7 @@ var (
 	// a bucket that does not exist.
 	ErrRefused = errors.New("the store refuses")
 	// ErrUnavailable marks a bucket that could not be reached or was overloaded at every attempt.
-	ErrUnavailable = errors.New("the store is not available")
+	ErrUnavailable = fault.Mark(fault.ErrUnavailable, errors.New("the store is not available"))
 )
 
 // Protocol is the version of what runs keep in a store. Increase it when older programs could not

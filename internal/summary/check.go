@@ -41,7 +41,7 @@ func (pr *Printer) PrintCheck(r resolve.CheckReport, answers bool) {
 	}
 	pr.Printf("\n")
 	if r.Files[ran].Short.Noise > 0 {
-		pr.Printf("note    this KL is higher than a run's or a report's: the runtime also rounds activations, and the windows are others\n")
+		pr.Printf("note    this KL differs from a run's or a report's: llama.cpp itself computes it, on other passages of text\n")
 	}
 	var said []string
 	for _, f := range r.Files {

@@ -1,6 +1,7 @@
 package summary
 
 import (
+	"os"
 	"path/filepath"
 
 	"github.com/paretopress/paretopress/evalworker/front"
@@ -30,13 +31,14 @@ type runReport struct {
 
 // answerReport is an answer of a run, with its scores on held-out text.
 type answerReport struct {
-	ID    string   `json:"id"`
-	File  string   `json:"file,omitempty"`
-	Bytes int64    `json:"bytes"` // of the weights
-	KL    *float64 `json:"kl,omitempty"`
-	KLErr *float64 `json:"kl_stderr,omitempty"`
-	NLL   *float64 `json:"nll,omitempty"`
-	Speed float64  `json:"tokens_per_s,omitempty"` // the forecast for the job's device
+	ID        string   `json:"id"`
+	File      string   `json:"file,omitempty"`
+	Bytes     int64    `json:"bytes"`                // of the weights
+	FileBytes int64    `json:"file_bytes,omitempty"` // of a GGUF file, with its name and its card's keys
+	KL        *float64 `json:"kl,omitempty"`
+	KLErr     *float64 `json:"kl_stderr,omitempty"`
+	NLL       *float64 `json:"nll,omitempty"`
+	Speed     float64  `json:"tokens_per_s,omitempty"` // the forecast for the job's device
 	// Measured is the speed of the file, if the run has timed it.
 	Measured *report.Timing `json:"measured,omitempty"`
 	Check    *report.Check  `json:"check,omitempty"`   // of the file's answers, if they were checked
@@ -68,6 +70,9 @@ func answersOf(p resolve.RunPlan, front front.Front) (all []answerReport) {
 		for _, f := range front.Files {
 			if f.ID == m.ID {
 				a.File, a.Adapter, a.Trial = f.Path, p.Starts(front, f).Adapter, p.Trial(f)
+				if info, err := os.Stat(f.Path); err == nil && !info.IsDir() {
+					a.FileBytes = info.Size()
+				}
 			}
 		}
 		all = append(all, a)

@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/fault"
 )
 
 // ErrInUse is wrapped by the error of [Acquire] when another process serves the folder.
-var ErrInUse = errors.New("data folder in use")
+var ErrInUse = fault.Mark(fault.ErrUnavailable, errors.New("data folder in use"))
 
 // Info holds the addresses of the server of a data folder.
 type Info struct {
