@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"encoding/csv"
 	"io"
 	"maps"
@@ -82,7 +83,7 @@ func WriteCSV(w io.Writer, runs []Run) error {
 	for _, run := range runs {
 		var list []record
 		for _, t := range run.Trials {
-			list = append(list, t.record().with(t.Numbers))
+			list = append(list, t.record().with(*cmp.Or(t.Numbers, new(objective.Numbers))))
 		}
 		for _, m := range run.Models {
 			if !m.Searched || len(run.Trials) == 0 { // else its evaluation is above

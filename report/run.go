@@ -128,8 +128,8 @@ type Trial struct {
 	Bits  float64 `json:"bits"`  // as in Model
 	Spent int64   `json:"spent"` // tokens of all trials up to this one
 	// Selection is nil unless it was read from the log, which only tables need.
-	Selection *Selection        `json:"-"`
-	Numbers   objective.Numbers `json:"-"` // as in Model
+	Selection *Selection         `json:"-"`
+	Numbers   *objective.Numbers `json:"-"` // as in Model, or nil
 	// Scores are means on the windows of this trial, in nats per token; nil if it failed.
 	objective.Scores[*float64]
 }

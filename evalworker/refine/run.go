@@ -94,7 +94,7 @@ func windowsOf(ctx context.Context, r *rundir.Run, of rundir.Refining, w Work, t
 	path, seqLen := filepath.Join(w.Scratch, fmt.Sprint(of.Written), jobdir.Text), r.Prepared.SeqLen
 	if _, err := os.Stat(path); err != nil {
 		// A run that searched on the model's own text wrote it with the job's seed.
-		o := selftext.Options{Texts: of.Written, Tokens: seqLen, Seed: ^r.Job.Seed, Like: windows}
+		o := selftext.Options{Texts: of.Written, Tokens: seqLen, Seed: ^r.Job.Seed, Like: &windows}
 		err := selftext.Write(ctx, w.Slot, path, o, func(done int) {
 			if done%(8*seqLen) == 0 {
 				took.save()

@@ -291,7 +291,7 @@ func trials(r *rundir.Run) ([]report.Trial, error) {
 			return nil, fmt.Errorf("evalworker: %s: %w", f.Name(), err)
 		}
 		spent += int64(len(e.Windows) * r.Prepared.SeqLen)
-		list = append(list, report.Trial{Step: e.Step, ID: front.PointID(e.Levels), Bytes: e.Bytes, Bits: e.Bits, Spent: spent, Scores: e.Scores, Numbers: e.Numbers})
+		list = append(list, report.Trial{Step: e.Step, ID: front.PointID(e.Levels), Bytes: e.Bytes, Bits: e.Bits, Spent: spent, Scores: e.Scores, Numbers: &e.Numbers})
 	}
 	return list, nil
 }

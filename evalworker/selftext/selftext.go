@@ -28,10 +28,10 @@ type Options struct {
 	Texts  int    // number of texts, which follow one another
 	Tokens int    // length of each
 	Seed   uint64 // of every random choice
-	// Like, unless it is nil, has windows of a text that the new one is to add to. Half of the
+	// Like may point to windows of a text that the new one is to add to. Half of the
 	// texts then continue a short passage of them, and in the others the model thinks before it
 	// answers, if its chat template has it do so.
-	Like [][]int32 `json:"-"`
+	Like *[][]int32 `json:"-"`
 }
 
 // Together is the maximum number of texts that are written at the same time: enough for fast
@@ -63,11 +63,11 @@ func Write(ctx context.Context, s *evaluator.Slot, path string, o Options, progr
 	if err != nil {
 		return err
 	}
-	if o.Like != nil {
+	if o.Like != nil && *o.Like != nil {
 		if script.ends, err = s.Checkpoint.EndTokens(); err != nil {
 			return err
 		}
-		script.like = o.Like
+		script.like = *o.Like
 		script.think()
 	}
 	parts := partsOf(path)

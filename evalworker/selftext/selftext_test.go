@@ -140,7 +140,7 @@ func TestWriteLike(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := filepath.Join(t.TempDir(), "text.txt")
-	o := Options{Texts: 6, Tokens: 40, Seed: 1, Like: [][]int32{tok.Encode(bytes.Repeat([]byte("7"), 60))}}
+	o := Options{Texts: 6, Tokens: 40, Seed: 1, Like: &[][]int32{tok.Encode(bytes.Repeat([]byte("7"), 60))}}
 	if err := Write(t.Context(), s, path, o, func(int) {}); err != nil {
 		t.Fatal(err)
 	}

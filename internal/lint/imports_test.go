@@ -133,7 +133,7 @@ var tests = map[string][]string{
 	"evalworker/speed":           {"internal/modeltest"},
 	"evalworker/writer":          {"internal/modeltest"},
 	"evalworker/selftext":        {"internal/modeltest", "model"},
-	"evalworker":                 {"engine", "evalworker/evaluator/llama", "evalworker/runtest", "evalworker/training/trainingtest", "internal/generaltext", "internal/hub/hubtest", "internal/kernel", "internal/llama/llamatest", "internal/modeltest", "internal/obs", "internal/packed", "model/imatrix", "nas", "sparseft"},
+	"evalworker":                 {"engine", "evalworker/selftext", "evalworker/evaluator/llama", "evalworker/runtest", "evalworker/training/trainingtest", "internal/generaltext", "internal/hub/hubtest", "internal/kernel", "internal/llama/llamatest", "internal/modeltest", "internal/obs", "internal/packed", "model/imatrix", "nas", "sparseft"},
 	"space":                      {"internal/modeltest"},
 	"workflows":                  {"internal/jobs", "workflows/flowtest"},
 	"export":                     {"engine", "prune", "quant", "internal/builtin", "internal/modeltest"}, // to evaluate the exported files
