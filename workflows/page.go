@@ -39,8 +39,8 @@ func setPage(ctx workflow.Context, page func() string) {
 // runPage returns the page of a run.
 func runPage(in payload.RunInput, s payload.Status) string {
 	var b strings.Builder
-	b.WriteString(fmt.Sprintf("**%s** · %s · %s · %s · seed %d\n\n", in.Model, in.Space, cmp.Or(in.Target, "whole front"), in.Method, in.Seed))
-	b.WriteString(phaseLine(s) + "\n\n")
+	title := fmt.Sprintf("**%s** · %s · %s · %s · seed %d", in.Model, in.Space, cmp.Or(in.Target, "whole front"), in.Method, in.Seed)
+	b.WriteString(title + "\n\n" + phaseLine(s) + "\n\n")
 	if p := s.Prepared; p != nil {
 		b.WriteString(fmt.Sprintf("- model: %s, %s in 16 bits\n- space: %s\n", p.Model, megabytes(p.DenseBytes), p.SpaceText))
 	}
