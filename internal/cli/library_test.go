@@ -17,6 +17,7 @@ import (
 	"github.com/paretopress/paretopress"
 	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/devserver"
+	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/workflows"
 )
@@ -95,6 +96,10 @@ func TestLibraryAtWork(t *testing.T) {
 			r := call(t, env, args...)
 			assert.Equal(t, exitLater, r.code, "%v: %s", args, r.err)
 		}
+		named := filepath.Join(t.TempDir(), "x.gguf")
+		r := call(t, env, "run", model, "--text", text, "--size", "36kB", "--seq-len", "64", "--types", "q4_0,q8_0", "--resume", "--out", named)
+		assert.Equal(t, exitLater, r.code, r.err)
+		assert.NoFileExists(t, filepath.Join(out, jobdir.Named), "a command that is refused leaves the folder as it is")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		second := o

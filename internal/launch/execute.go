@@ -50,7 +50,7 @@ type Ports struct{ Server, UI int }
 // end and prints the result.
 func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 	k, p, workers := o.Kind, o.At, o.Workers
-	if err := cmp.Or(catalog.Claimed(p.Folder), ln.OpenStore(ctx, p.Folder), ln.Team.check()); err != nil {
+	if err := cmp.Or(ln.OpenStore(ctx, p.Folder), ln.Team.check()); err != nil {
 		return err
 	}
 	if p.Exists {

@@ -39,6 +39,9 @@ func (ln *Launcher) PlanOrHandOver(ctx context.Context, r resolve.RunRequest, de
 // needs to say only what the plan does not.
 func (ln *Launcher) CarryOut(ctx context.Context, p resolve.RunPlan, o Order, end runEnd) error {
 	if p.Exists {
+		if err := catalog.Claimed(p.Folder); err != nil {
+			return err
+		}
 		if err := errors.Join(p.Update(), ln.CatchUp(ctx, p.Folder)); err != nil {
 			return err
 		}
