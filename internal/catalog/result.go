@@ -1,7 +1,9 @@
 package catalog
 
 import (
+	"cmp"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/paretopress/paretopress/evalworker"
@@ -58,14 +60,25 @@ func ReadResult(folder string) (front.Front, error) {
 
 // Writer returns the folder of the last run that was started with --out naming the GGUF file at
 // path, or "" if there is none.
-func (cat *Catalog) Writer(path string) (folder string) {
-	path, _ = filepath.Abs(path)    // what has no absolute path is no run's
-	_, folders, _ := cat.ListRuns() // nor is anything without a list of runs
+func (cat *Catalog) Writer(path string) (folder string, err error) {
+	if !strings.EqualFold(filepath.Ext(path), ".gguf") {
+		return "", nil
+	}
+	if path, err = filepath.Abs(path); err != nil {
+		return "", err
+	}
+	_, folders, err := cat.ListRuns()
 	var last time.Time
 	for _, f := range folders {
 		if at := Changed(f, jobdir.Named); evalworker.Named(f) == path && at.After(last) {
 			folder, last = f, at
 		}
 	}
-	return folder
+	return folder, err
+}
+
+// RunOf returns the folder of the [Catalog.Writer] of a file, and any other name as it is.
+func (cat *Catalog) RunOf(name string) string {
+	folder, _ := cat.Writer(name) // whoever looks the name up says what is wrong with it
+	return cmp.Or(folder, name)
 }

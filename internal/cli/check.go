@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -62,7 +61,7 @@ chance explains.`,
 // check checks files, or the files of a run.
 func (s *session) check(ctx context.Context, args []string, cf resolve.CheckOptions) error {
 	if cf.Teacher == "" {
-		args[0] = cmp.Or(s.catalog.Writer(args[0]), args[0])
+		args[0] = s.catalog.RunOf(args[0])
 	}
 	run, files, err := s.checkedRun(args, cf.Teacher != "")
 	if err != nil {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -23,7 +22,7 @@ func (s *session) frontCommand() *cobra.Command {
 			if csv && s.JSON {
 				return fault.Usage("--csv and --json both print the front; give one of them")
 			}
-			folder, err := s.catalog.FindRun(cmp.Or(s.catalog.Writer(args[0]), args[0]))
+			folder, err := s.catalog.FindRun(s.catalog.RunOf(args[0]))
 			if err != nil {
 				return err
 			}

@@ -111,7 +111,7 @@ func (s *session) report(ctx context.Context, names []string, to reportFiles, po
 		return err
 	}
 	if !slices.ContainsFunc(names, func(name string) bool { return !isModelFile(name) }) {
-		names[0] = cmp.Or(s.catalog.Writer(names[0]), names[0])
+		names[0] = s.catalog.RunOf(names[0])
 	}
 	refs := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isModelFile(name) })
 	if names = slices.DeleteFunc(names, isModelFile); len(names) == 0 {

@@ -51,10 +51,13 @@ func TestOutNamesTheFile(t *testing.T) {
 	}
 	require.Equal(t, "GGUF of mine", read(mine))
 
-	for _, command := range [][]string{{"front", out}, {"report", out, "--quick"}, {"check", out, "--max-tokens", "1", "--evaluator", "engine"}} {
+	for _, command := range [][]string{{"front", out}, {"report", out, "--quick"}} {
 		r := call(t, env, command...)
-		require.NotEqual(t, exitUsage, r.code, "%v: %s", command, r.err)
+		require.Zero(t, r.code, "%v: %s", command, r.err)
 	}
+	r = call(t, env, "check", out, "--max-tokens", "1", "--evaluator", "engine", "--json")
+	require.NotEqual(t, exitUsage, r.code, r.err)
+	require.Contains(t, r.out, `"verdict"`)
 	elsewhere := filepath.Join(dir, "elsewhere")
 	require.Equal(t, elsewhere, filepath.Dir(object(t, env, append(slices.Clone(run), elsewhere)...)["file"].(string)), "a quick run is copied")
 	r = call(t, env, append(tinyQuick(t), "28kB", "--out", out, "--json")...)

@@ -41,7 +41,7 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	if err := checkDisk(p.Folder, on.Files); err != nil {
 		return err
 	}
-	if other := rs.Catalog.Writer(p.named); other != "" && catalog.Exists(p.named) {
+	if other, _ := rs.Catalog.Writer(p.named); other != "" && catalog.Exists(p.named) { // only for a note
 		rs.Say("note    this run replaces %s; the file that is there now stays in %s", p.named, other)
 	}
 	rs.SayTemplate(p.Job, ck)

@@ -29,10 +29,10 @@ func (rs *Resolver) takeNamed(r *RunRequest) (err error) {
 	if r.Out = ""; r.namesJob() || !r.Resume {
 		return nil
 	}
-	if r.Out = rs.Catalog.Writer(r.named); r.Out == "" {
+	if r.Out, err = rs.Catalog.Writer(r.named); err == nil && r.Out == "" {
 		return fault.BadSetting("resume", "no run in %s writes %s; paretopress jobs lists those that can be resumed", rs.Catalog.RunsDir(), r.named)
 	}
-	return nil
+	return err
 }
 
 // checkNamed returns an error if a job cannot end with its file at the named path.
