@@ -14,8 +14,8 @@ var ErrUsage = fault.ErrUsage
 // ErrChanged matches the error of a run whose model or text has changed since it began.
 var ErrChanged = fault.ErrChanged
 
-// ErrUnavailable matches errors that may pass by themselves, such as a hub or a Temporal server that
-// does not answer. The command exits with 75 for them.
+// ErrUnavailable matches errors that may pass by themselves, such as a hub or a Temporal server
+// that does not answer. The command exits with 75 for them.
 var ErrUnavailable = fault.ErrUnavailable
 
 // SettingOf returns the setting that an error is about, by the name of its flag without the dashes,

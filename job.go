@@ -31,8 +31,8 @@ type Job struct {
 	// Force compresses a model even if it fits into Size as it is.
 	Force bool
 	// Settings has any other key of a run's job.yaml, with its value as the flag of that name takes
-	// it: {"deployable": "vllm", "calibration-tokens": "32k", "target": "bpw=4"}. Flags that say where
-	// a job runs, such as --store and --max-memory, are no such keys.
+	// it: {"deployable": "vllm", "calibration-tokens": "32k", "target": "bpw=4"}. Flags that say
+	// where a job runs, such as --store and --max-memory, are no such keys.
 	Settings map[string]string
 }
 

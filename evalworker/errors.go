@@ -44,7 +44,7 @@ func classify(err error) error {
 			return workflows.Permanent(k.typeName, err)
 		}
 	}
-	if errors.Is(err, hub.ErrTemporary) || errors.Is(err, store.ErrUnavailable) {
+	if errors.Is(err, fault.ErrUnavailable) {
 		return workflows.Later(err)
 	}
 	return err

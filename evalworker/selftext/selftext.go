@@ -28,9 +28,9 @@ type Options struct {
 	Texts  int    // number of texts, which follow one another
 	Tokens int    // length of each
 	Seed   uint64 // of every random choice
-	// Like may point to windows of a text that the new one is to add to. Half of the
-	// texts then continue a short passage of them, and in the others the model thinks before it
-	// answers, if its chat template has it do so.
+	// Like may point to windows of a text that the new one is to add to. Half of the texts then
+	// continue a short passage of them, and in the others the model thinks before it answers, if
+	// its chat template has it do so.
 	Like *[][]int32 `json:"-"`
 }
 

@@ -89,7 +89,14 @@ func (l listing) names() (names []string) {
 	return names
 }
 
-func (l listing) has(name string) bool { return slices.Contains(l.names(), name) }
+func (l listing) has(name string) bool {
+	for _, s := range l.Siblings {
+		if s.Name == name {
+			return true
+		}
+	}
+	return false
+}
 
 // withSuffix lists the files whose names end in suffix, sorted.
 func (l listing) withSuffix(suffix string) []string {

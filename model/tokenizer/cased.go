@@ -15,7 +15,8 @@ import (
 func nextCased(digits int, suffix bool) func(s string) int {
 	return func(s string) int {
 		c, size := classOf(s)
-		leads := []int{0} // lengths of the optional character before the letters, in the order in which they are tried
+		// Lengths of the optional character before the letters, in the order of trying.
+		leads := []int{0}
 		if c != classLetter && c != classNumber && s[0] != '\r' && s[0] != '\n' {
 			leads = []int{size, 0} // a mark may also belong to the letters
 		}

@@ -203,7 +203,8 @@ func others(s, tail string, runX func(string) int) int {
 	if n := runX(s[skip:]); n > 0 {
 		return len(s) - len(strings.TrimLeft(s[skip+n:], tail))
 	}
-	if n := strings.LastIndexAny(s[:run(s, classSpace)], "\r\n"); n >= 0 { // \s*[\r\n]+ ends at the last line end
+	// \s*[\r\n]+ ends at the last line end.
+	if n := strings.LastIndexAny(s[:run(s, classSpace)], "\r\n"); n >= 0 {
 		return n + 1
 	}
 	return spaces(s)
