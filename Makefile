@@ -94,9 +94,9 @@ vet: ## vet, also as arm64 and Windows see what needs neither Temporal nor the c
 	GOARCH=arm64 $(GO) vet $(call without,$(LARGE),./...)
 	GOOS=windows $(GO) vet $(call without,$(LARGE),./...)
 
-# Each system compiles the standard library anew, so Windows on arm64 stands for both.
+# Each system compiles the standard library anew, so Windows on arm64 stands for both. The code is never run, and needs no inlining.
 vet-systems: ## vet for Windows on arm64, of the packages that have files for some systems only
-	GOOS=windows GOARCH=arm64 $(GO) vet $(call without,$(LARGE),$(shell $(GO) list -f '{{if .IgnoredGoFiles}}{{.ImportPath}}{{end}}' ./...))
+	GOOS=windows GOARCH=arm64 $(GO) vet -gcflags='all=-dwarf=false -l' $(call without,$(LARGE),$(shell $(GO) list -f '{{if .IgnoredGoFiles}}{{.ImportPath}}{{end}}' ./...))
 
 # Older code is left alone, but for vet: its second run finds what the first has learnt of all dependencies.
 LINT_SINCE ?= dc544e8

@@ -39,7 +39,7 @@ func TestInstallable(t *testing.T) {
 	archive, err := zip.CheckFiles(files)
 	require.NoError(t, err)
 	const sources = `{{range .GoFiles}}{{$.ImportPath}}/{{.}} {{end}}{{range .EmbedFiles}}{{$.ImportPath}}/{{.}} {{end}}`
-	needed, err := exec.Command("go", "list", "-deps", "-f", sources, "./cmd/paretopress").Output()
+	needed, err := exec.Command("go", "list", "-tags=", "-deps", "-f", sources, "./cmd/paretopress").Output()
 	require.NoError(t, err)
 	for path := range strings.FieldsSeq(string(needed)) {
 		if name, own := strings.CutPrefix(path, module+"/"); own && !slices.Contains(archive.Valid, name) {
