@@ -191,9 +191,33 @@ func TestBadInputsAreUsage(t *testing.T) {
 	job, o := small(t), paretopress.Options{Data: t.TempDir()}
 	_, err := paretopress.Evaluate(t.Context(), paretopress.Evaluation{Model: job.Model, Text: job.Text, Teacher: "nowhere"}, o)
 	require.ErrorIs(t, err, paretopress.ErrUsage)
+	for field, e := range map[string]paretopress.Evaluation{"Text": {Model: job.Model}, "Windows": {Windows: -1}} {
+		_, err = paretopress.Evaluate(t.Context(), e, o)
+		require.ErrorIs(t, err, paretopress.ErrUsage)
+		require.ErrorContains(t, err, field)
+	}
 	_, err = paretopress.Compress(t.Context(), paretopress.Job{Model: "README.md"}, o)
 	require.ErrorIs(t, err, paretopress.ErrUsage)
 	require.NoError(t, os.WriteFile(job.Text, modeltest.Prose(100), 0o644))
 	_, err = paretopress.Compress(t.Context(), job, o)
 	require.ErrorIs(t, err, paretopress.ErrUsage)
+}
+
+func TestLimits(t *testing.T) {
+	job := small(t)
+	job.Quick = true
+	var files [][]byte
+	for _, o := range []paretopress.Options{{Threads: 1, MaxMemory: "300MB"}, {Threads: 3}} {
+		o.Data = t.TempDir()
+		res, err := paretopress.Compress(t.Context(), job, o)
+		require.NoError(t, err)
+		files = append(files, read(t, res.Files[0].Path))
+	}
+	require.Equal(t, files[0], files[1])
+	for setting, o := range map[string]paretopress.Options{"threads": {Threads: -1}, "max-memory": {MaxMemory: "1MB"}} {
+		o.Data = t.TempDir()
+		_, err := paretopress.Compress(t.Context(), job, o)
+		require.ErrorIs(t, err, paretopress.ErrUsage)
+		require.Equal(t, setting, paretopress.SettingOf(err))
+	}
 }

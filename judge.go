@@ -39,6 +39,12 @@ func Evaluate(ctx context.Context, e Evaluation, o Options) (_ Score, err error)
 	}
 	defer rs.CloseModels()
 	in := score.Input{Model: cmp.Or(e.Model, jobs.Builtin), Teacher: e.Teacher, Text: e.Text, MaxWindows: e.Windows, SeqLen: 512, Part: jobs.PartAll, Numerics: jobs.NumericsExact}
+	switch {
+	case in.Text == "" && in.Model != jobs.Builtin && in.Teacher != jobs.Builtin:
+		return Score{}, fault.Usage("an evaluation needs Text: a file, or %q", jobs.GeneralText)
+	case e.Windows < 0:
+		return Score{}, fault.Usage("Windows is %d; it may not be negative", e.Windows)
+	}
 	if err := rs.CompleteScoring(ctx, &in, true); err != nil {
 		return Score{}, err
 	}

@@ -43,6 +43,12 @@ type Options struct {
 	// Client makes [Compress] a workflow on its Temporal server. This process works on it, and so
 	// may other workers that see the same folders.
 	Client client.Client
+	// Threads is the number of threads that compute; by default one for each CPU.
+	Threads int
+	// MaxMemory is the memory that the call plans with and sizes its caches by, such as 6GB, without
+	// mapped model files; by default three quarters of what is free. Unlike --max-memory it leaves
+	// the garbage collector alone, which belongs to your program: see [runtime/debug.SetMemoryLimit].
+	MaxMemory string
 	// Progress is called while work goes on, one call at a time. It must return soon.
 	Progress func(Progress)
 	// Logger gets the notes and warnings that the command prints; nil: nobody does.
@@ -60,7 +66,7 @@ type Progress struct {
 }
 
 // resolver returns the resolver of a call, whose models the caller must close.
-func (o Options) resolver() (*resolve.Resolver, error) {
+func (o Options) resolver() (rs *resolve.Resolver, err error) {
 	var mu sync.Mutex
 	con := &ui.Console{Stdout: io.Discard, Stderr: io.Discard, Getenv: os.Getenv, Log: o.Logger, Watch: func(step string, now payload.Progress) {
 		mu.Lock()
@@ -71,5 +77,14 @@ func (o Options) resolver() (*resolve.Resolver, error) {
 	}}
 	cat := &catalog.Catalog{Console: con}
 	cat.Data = cmp.Or(o.Data, cat.DefaultData())
-	return resolve.New(cat), cmp.Or(fault.AsUsage(kernel.Init()), cat.LocateData())
+	rs = resolve.New(cat)
+	if rs.Threads = o.Threads; o.Threads < 0 {
+		return nil, fault.BadSetting("threads", "%d is negative", o.Threads)
+	}
+	if o.MaxMemory != "" {
+		if rs.Cache.Most, err = resolve.ParseMaxMemory(o.MaxMemory); err != nil {
+			return nil, fault.BadSetting("max-memory", "%w", err)
+		}
+	}
+	return rs, cmp.Or(fault.AsUsage(kernel.Init()), cat.LocateData())
 }

@@ -38,7 +38,7 @@ not built again, and a run of the same model, text and space finds them all.`,
 	}
 	build.Flags().SortFlags = false
 	jobFlags(build.Flags(), &jobs.Run{})
-	memoryFlags(build.Flags(), &s.resolver.Cache)
+	s.limitFlags(build.Flags())
 	for _, unused := range []string{"method", "schedule", "budget", "seed", "name", "held-out-text", "task", "heal", "heal-method", "heal-density", "heal-rank", "heal-learning-rate", "heal-steps"} {
 		build.Flags().Lookup(unused).Hidden = true
 	}
@@ -85,7 +85,7 @@ func (s *session) newBankJob(ctx context.Context, flags *pflag.FlagSet) (*bankJo
 		os.RemoveAll(folder)
 		return nil, err
 	}
-	return &bankJob{folder, evalworker.NewWorkbench(evalworker.Options{Slots: 1, Cache: s.resolver.Cache.Size(), Hub: s.resolver.Hub()}), s.NewProgress()}, nil
+	return &bankJob{folder, evalworker.NewWorkbench(evalworker.Options{Slots: 1, Threads: s.resolver.Threads, Cache: s.resolver.Cache.Size(), Hub: s.resolver.Hub()}), s.NewProgress()}, nil
 }
 
 // close removes the folder. The bank stays.

@@ -45,7 +45,7 @@ bits per weight.`,
 	f.StringVar(&plot, "plot", "", "file for a plot: .svg, .png or .pdf")
 	f.StringVar(&csv, "csv", "", "CSV file to write: the answers of every seed, and the baselines")
 	jobFlags(f, &jobs.Run{})
-	memoryFlags(f, &s.resolver.Cache)
+	s.limitFlags(f)
 	return cmd
 }
 
@@ -75,7 +75,7 @@ func (s *session) benchSearch(ctx context.Context, flags *pflag.FlagSet, b evalw
 	}
 	p := s.NewProgress()
 	defer p.Close()
-	c, err := evalworker.CompareSearches(ctx, job, b, evalworker.Options{Slots: job.Workers, Cache: s.resolver.Cache.Size()},
+	c, err := evalworker.CompareSearches(ctx, job, b, evalworker.Options{Slots: job.Workers, Threads: s.resolver.Threads, Cache: s.resolver.Cache.Size()},
 		func(search, activity string, now payload.Progress) {
 			if activity == "" {
 				p.Finish(search, "")

@@ -54,7 +54,7 @@ chance explains.`,
 	f.StringVar(&cf.Evaluator, "evaluator", "", "what computes: llama (llama.cpp's libraries) or engine (the program's own) (default: llama if it is found)")
 	f.BoolVarP(&cf.Verbose, "verbose", "v", false, "also print the answers")
 	s.llamaFlag(f)
-	memoryFlags(f, &s.resolver.Cache)
+	s.limitFlags(f)
 	return cmd
 }
 

@@ -78,7 +78,7 @@ WinoGrande or MMLU.`,
 	f.StringVar(&in.Evaluator, "evaluator", "", evaluatorUsage)
 	f.BoolVar(&stdin, "stdin", false, "with a run: score its candidates for an optimiser of your own, a line of JSON in and a line out, with the model loaded once")
 	s.llamaFlag(f)
-	memoryFlags(f, &s.resolver.Cache)
+	s.limitFlags(f)
 	return cmd
 }
 

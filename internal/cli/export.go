@@ -109,7 +109,7 @@ calibrated on.`,
 	f.IntVar(&in.SeqLen, "seq-len", 512, "at most so many tokens per window of the comparison; a run has its own")
 	f.IntVar(&in.MaxWindows, "max-seqs", 4, "windows of the comparison")
 	f.StringVar(&in.Numerics, "numerics", jobs.NumericsExact, "numerics of the comparison: exact or fast")
-	memoryFlags(f, &s.resolver.Cache)
+	s.limitFlags(f)
 	s.llamaFlag(f)
 	return cmd
 }

@@ -50,7 +50,7 @@ Interrupted trainings continue with --resume. Every flag can also be a key of a 
 	f.StringVar(&sf.Out, "out", "", "folder of the training (default: runs/ID in the data folder)")
 	f.BoolVar(&sf.Resume, "resume", false, "continue the training in --out, or the same job as before")
 	f.BoolVar(&sf.Dry, "dry-run", false, "print the job and what it would train, and stop")
-	memoryFlags(f, &s.resolver.Cache)
+	s.limitFlags(f)
 	s.storeFlag(f)
 	s.teamFlags(f)
 	sf.portFlags(f)

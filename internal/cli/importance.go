@@ -87,7 +87,7 @@ func (s *session) exportImportance(cmd *cobra.Command, args []string, out string
 func only(cmd *cobra.Command, why string, names []string) error {
 	var others []string
 	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if !slices.Contains(names, f.Name) && f.Name != "cache-memory" && f.Name != "max-memory" && cmd.InheritedFlags().Lookup(f.Name) == nil {
+		if !slices.Contains(names, f.Name) && !slices.Contains([]string{"threads", "cache-memory", "max-memory"}, f.Name) && cmd.InheritedFlags().Lookup(f.Name) == nil {
 			others = append(others, "--"+f.Name)
 		}
 	})

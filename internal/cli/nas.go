@@ -56,7 +56,7 @@ is the current step. Every flag can also be a key of a YAML file given with -f.`
 	f.StringVar(&sf.Out, "out", "", "folder for all steps (default: runs/ID in the data folder)")
 	f.BoolVar(&sf.Resume, "resume", false, "resume the job in --out, or the same job as before")
 	f.BoolVar(&sf.Dry, "dry-run", false, "only print the job and what its steps take")
-	memoryFlags(f, &s.resolver.Cache)
+	s.limitFlags(f)
 	s.storeFlag(f)
 	s.teamFlags(f)
 	sf.portFlags(f)

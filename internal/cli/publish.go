@@ -79,7 +79,7 @@ there was nothing new. --stale ends with 0 if it lists a collection, and with 4 
 	for _, name := range publish.RunKeys {
 		f.AddFlag(all.Lookup(name))
 	}
-	memoryFlags(f, &s.resolver.Cache)
+	s.limitFlags(f)
 	s.llamaFlag(f)
 	s.storeFlag(f)
 	briefHelp(cmd, "sizes", "deployable", "out", "check", "upload", "private", "public", "stale", "pattern", "split", "context", "base-model", "text", "time", "data", "json")

@@ -10,8 +10,8 @@ import (
 	"github.com/paretopress/paretopress/internal/resolve"
 )
 
-// quantity is the value of a flag for a number that is written with a unit.
-type quantity[T ~int64] struct {
+// quantity is the value of a flag for a number that has a unit or a range.
+type quantity[T ~int | ~int64] struct {
 	p     *T
 	kind  string // as the help names it
 	zero  string // stands for 0; pflag takes "0" and "" for no default

@@ -89,7 +89,7 @@ the first run measures its own, and drawn with their names.`,
 	f.StringVar(&to.csv, "csv", "", "CSV file to write: all evaluations")
 	f.BoolVar(&quick, "quick", false, "measure no further baselines")
 	s.llamaFlag(f)
-	memoryFlags(f, &s.resolver.Cache)
+	s.limitFlags(f)
 	return cmd
 }
 

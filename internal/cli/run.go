@@ -74,7 +74,7 @@ the command starts its own.`,
 	f.BoolVar(&sf.Dry, "dry-run", false, "print the job, how long it will take and the disk space it needs, and stop; weights on the hub are not downloaded")
 	f.BoolVar(&r.NoCheck, "no-check", false, "do not time the files at the end, nor check whether they answer as the original does (default with --quick, and with --json unless the job is detached)")
 	f.BoolVarP(&s.printer.Verbose, "verbose", "v", false, "end with the tables of all measured models, as front prints them, in place of three lines")
-	memoryFlags(f, &s.resolver.Cache)
+	s.limitFlags(f)
 	s.llamaFlag(f)
 	s.storeFlag(f)
 	sf.portFlags(f)

@@ -29,7 +29,7 @@ killed is started again.`,
 	f.IntVar(&o.UIPort, "ui-port", summary.DefaultUIPort, "port of the UI (0: a free one)")
 	f.IntVar(&workers, "workers", 1, "evaluations at once in this process (0: none, paretopress worker does them)")
 	daemonFlags(cmd, d)
-	memoryFlags(f, &s.resolver.Cache)
+	s.limitFlags(f)
 	s.storeFlag(f)
 	s.storeCacheFlag(f)
 	return cmd

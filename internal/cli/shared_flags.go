@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"fmt"
 	"runtime/debug"
+	"strconv"
 
 	"github.com/spf13/pflag"
 
@@ -35,6 +37,20 @@ func (s *session) storeCacheFlag(f *pflag.FlagSet) {
 func (s *session) teamFlags(f *pflag.FlagSet) {
 	f.StringVar(&s.launcher.Team.Name, "team", s.Getenv("PARETOPRESS_TEAM"), "team that the job counts for: teams share the workers of a server evenly, however many jobs each has (PARETOPRESS_TEAM)")
 	f.Float32Var(&s.launcher.Team.Weight, "weight", 1, "share of the team, against 1 for others")
+}
+
+// limitFlags adds the flags that say how much of the machine a command may take.
+func (s *session) limitFlags(f *pflag.FlagSet) {
+	f.Var(quantity[int]{&s.resolver.Threads, "int", "0", parseThreads}, "threads", "threads that compute in this process (default: one for each CPU; does not affect results)")
+	memoryFlags(f, &s.resolver.Cache)
+}
+
+func parseThreads(text string) (int, error) {
+	n, err := strconv.Atoi(text)
+	if err == nil && n < 1 {
+		err = fmt.Errorf("%d, want at least 1", n)
+	}
+	return n, err
 }
 
 // memoryFlags adds --cache-memory and --max-memory to a command's flags.

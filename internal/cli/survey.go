@@ -50,7 +50,7 @@ larger and costs no more. The levels stay in the bank, where runs of the same mo
 	for _, name := range []string{"model", "text", "quant-method", "bits", "group", "seq-len", "max-windows", "calibration-tokens", "numerics", "bank"} {
 		f.AddFlag(all.Lookup(name))
 	}
-	memoryFlags(f, &s.resolver.Cache)
+	s.limitFlags(f)
 	return cmd
 }
 

@@ -1,15 +1,13 @@
 package cli
 
 import (
-	"runtime"
-
 	"github.com/spf13/cobra"
 
 	"github.com/paretopress/paretopress/internal/launch"
 )
 
 func (s *session) workerCommand() *cobra.Command {
-	var slots, threads int
+	var slots int
 	d := new(launch.Daemon)
 	var wait bool
 	cmd := &cobra.Command{
@@ -20,15 +18,14 @@ model under the same paths, unless all of them and the run itself have the same 
 nothing but the server's address and the store.`,
 		Args: exactArgs(0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return s.launcher.Stay(cmd.Context(), d, func() error { return s.launcher.RunWorker(cmd.Context(), slots, threads, wait) })
+			return s.launcher.Stay(cmd.Context(), d, func() error { return s.launcher.RunWorker(cmd.Context(), slots, wait) })
 		},
 	}
 	f := cmd.Flags()
 	f.IntVar(&slots, "workers", 1, "evaluations at once in this process")
-	f.IntVar(&threads, "threads", runtime.GOMAXPROCS(0), "threads, shared by the evaluations; by default one for each CPU")
 	f.BoolVar(&wait, "wait", false, "wait for a server that does not answer yet, as when a machine starts")
 	daemonFlags(cmd, d)
-	memoryFlags(f, &s.resolver.Cache)
+	s.limitFlags(f)
 	s.storeFlag(f)
 	s.storeCacheFlag(f)
 	return cmd

@@ -249,7 +249,7 @@ const (
 )
 
 // serve starts the embedded server and, with slots above 0, workers in this process.
-func (ln *Launcher) serve(ctx context.Context, o devserver.Options, slots, threads int) (*Backend, error) {
+func (ln *Launcher) serve(ctx context.Context, o devserver.Options, slots int) (*Backend, error) {
 	if err := ln.Catalog.NeedData(); err != nil {
 		return nil, err
 	}
@@ -281,7 +281,7 @@ func (ln *Launcher) serve(ctx context.Context, o devserver.Options, slots, threa
 		err = ln.keepInterrupted(ctx, b)
 	}
 	if err == nil && slots > 0 {
-		err = ln.startWorkers(b, slots, threads)
+		err = ln.startWorkers(b, slots)
 	}
 	if err != nil {
 		b.Close()
@@ -291,9 +291,9 @@ func (ln *Launcher) serve(ctx context.Context, o devserver.Options, slots, threa
 }
 
 // startWorkers starts workers for b in this process.
-func (ln *Launcher) startWorkers(b *Backend, slots, threads int) error {
+func (ln *Launcher) startWorkers(b *Backend, slots int) error {
 	o := ln.Resolver.Options()
-	o.Slots, o.Threads = slots, threads
+	o.Slots = slots
 	o.Hub.Verify = ln.daemon != nil && ln.Remote != nil // a damaged model would fail the jobs of others
 	if ln.Remote == nil {
 		w, err := evalworker.New(b.Client, o)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -191,7 +190,7 @@ func (ln *Launcher) RunServer(ctx context.Context, o devserver.Options, workers 
 	if err := ln.OpenStore(ctx, ""); err != nil {
 		return err
 	}
-	b, err := ln.serve(ctx, o, workers, runtime.GOMAXPROCS(0))
+	b, err := ln.serve(ctx, o, workers)
 	if err != nil {
 		return err
 	}
@@ -207,19 +206,16 @@ func (ln *Launcher) RunServer(ctx context.Context, o devserver.Options, workers 
 			return ui.ErrInterrupted
 		}
 		ln.tend(ctx, b)
-		err = ln.renewStore(ctx, b, workers, runtime.GOMAXPROCS(0))
+		err = ln.renewStore(ctx, b, workers)
 	}
 	return err
 }
 
 // RunWorker runs workers until ctx is cancelled. If their server moves, which an embedded one does
 // when its command ends and another takes it over, they follow it.
-func (ln *Launcher) RunWorker(ctx context.Context, slots, threads int, wait bool) error {
+func (ln *Launcher) RunWorker(ctx context.Context, slots int, wait bool) error {
 	if slots < 1 {
 		return fault.BadSetting("workers", "%d, want at least 1", slots)
-	}
-	if threads < 1 {
-		return fault.BadSetting("threads", "%d, want at least 1", threads)
 	}
 	if err := ln.OpenStore(ctx, ""); err != nil {
 		return err
@@ -239,14 +235,14 @@ func (ln *Launcher) RunWorker(ctx context.Context, slots, threads int, wait bool
 		return err
 	}
 	defer b.Close()
-	if err := ln.startWorkers(b, slots, threads); err != nil {
+	if err := ln.startWorkers(b, slots); err != nil {
 		return err
 	}
-	ln.Say("%d evaluations at once on %d threads for jobs %s of the server at %s; Ctrl-C stops them, and other workers take over", slots, threads, ln.whichJobs(), b.Address)
+	ln.Say("%d evaluations at once on %d threads for jobs %s of the server at %s; Ctrl-C stops them, and other workers take over", slots, ln.Resolver.ThreadCount(), ln.whichJobs(), b.Address)
 	for ctx.Err() == nil {
 		ln.tend(ctx, b)
 		pause(ctx)
-		if err := ln.renewStore(ctx, b, slots, threads); ctx.Err() == nil && err != nil {
+		if err := ln.renewStore(ctx, b, slots); ctx.Err() == nil && err != nil {
 			return err
 		}
 		if ctx.Err() != nil || !ln.moved(b) {
@@ -256,7 +252,7 @@ func (ln *Launcher) RunWorker(ctx context.Context, slots, threads int, wait bool
 		next, err := ln.Rejoin(ctx, math.MaxInt64)
 		if ctx.Err() == nil && err == nil {
 			b.replace(next)
-			err = ln.startWorkers(b, slots, threads)
+			err = ln.startWorkers(b, slots)
 		}
 		if ctx.Err() == nil && err != nil {
 			return err

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"runtime"
 	"time"
 
 	"github.com/paretopress/paretopress/internal/catalog"
@@ -193,7 +192,7 @@ func (ln *Launcher) goOn(ctx context.Context, b *Backend, o Order, do Steps) err
 		return err
 	}
 	if b.Embedded() {
-		if err := ln.startWorkers(b, o.Workers, runtime.GOMAXPROCS(0)); err != nil {
+		if err := ln.startWorkers(b, o.Workers); err != nil {
 			return err
 		}
 	}
@@ -254,7 +253,7 @@ func (ln *Launcher) reach(ctx context.Context, o devserver.Options, workers int,
 	for began := time.Now(); ; time.Sleep(pollInterval) {
 		b, err := ln.Connect(ctx)
 		if err == nil && len(ln.Resolver.Commands) > 0 { // which no other process may run
-			if err := ln.startWorkers(b, workers, runtime.GOMAXPROCS(0)); err != nil {
+			if err := ln.startWorkers(b, workers); err != nil {
 				b.Close()
 				return nil, err
 			}
@@ -262,7 +261,7 @@ func (ln *Launcher) reach(ctx context.Context, o devserver.Options, workers int,
 		if !errors.Is(err, ErrNoServer) {
 			return b, err
 		}
-		b, err = ln.serve(ctx, o, workers, runtime.GOMAXPROCS(0))
+		b, err = ln.serve(ctx, o, workers)
 		if !errors.Is(err, lease.ErrInUse) || time.Since(began) > patience || ctx.Err() != nil {
 			return b, err
 		}

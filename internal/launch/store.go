@@ -180,7 +180,7 @@ const renewEvery = 10 * time.Second
 
 // renewStore starts the workers of b anew if somebody has emptied their store: what they believe to
 // be there is gone, and it may have another id, under which jobs look for workers.
-func (ln *Launcher) renewStore(ctx context.Context, b *Backend, slots, threads int) error {
+func (ln *Launcher) renewStore(ctx context.Context, b *Backend, slots int) error {
 	// A store that nobody has begun anew may be a drive that is away, for which the workers step
 	// aside.
 	if !ln.emptied(ctx, b) || ln.Remote.Store.Ping(ctx) != nil {
@@ -190,7 +190,7 @@ func (ln *Launcher) renewStore(ctx context.Context, b *Backend, slots, threads i
 	if err := ln.reopenStore(ctx, b); err != nil {
 		return err
 	}
-	return ln.startWorkers(b, slots, threads)
+	return ln.startWorkers(b, slots)
 }
 
 // ErrEmptied means that a job waits in vain, since its store was emptied.

@@ -3,7 +3,6 @@ package resolve
 import (
 	"context"
 	"fmt"
-	"runtime"
 	"strings"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
@@ -65,7 +64,7 @@ func (rs *Resolver) lookAhead(r RunRequest, l *hub.Lacking) error {
 // Outlook estimates what a run will take on this machine.
 func (rs *Resolver) Outlook(job jobs.Run, c model.Config) forecast.Outlook {
 	w := forecast.WorkOf(job, c)
-	w.Threads = runtime.GOMAXPROCS(0)
+	w.Threads = rs.ThreadCount()
 	if job.Method == jobs.MethodGuided && job.Quantizes() && job.Deployable != "" { // others build all levels first
 		w.Speed = forecast.ProductSpeed()
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"runtime"
 	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/check"
@@ -168,7 +167,7 @@ func (rs *Resolver) runtimeFor(ctx context.Context, name string, original *model
 	case name == evaluator.Engine, name == "" && folders && !listed:
 		return evaluator.EngineRuntime(rs.Options()), nil
 	}
-	rt, err := llama.NewRuntime(ctx, rs.LlamaOptions(), runtime.GOMAXPROCS(0))
+	rt, err := llama.NewRuntime(ctx, rs.LlamaOptions(), rs.ThreadCount())
 	if err == nil || ctx.Err() != nil || name != "" || listed || rs.Llama != "" || rs.Getenv(library.Variable) != "" {
 		return rt, err
 	}

@@ -21,7 +21,7 @@ import (
 func (rs *Resolver) Options() evalworker.Options {
 	at := rs.LlamaOptions()
 	evaluators := map[string]evaluator.Loader{llama.Name: llama.Loader(at)} // beside the engine
-	return evalworker.Options{Cache: rs.Cache.Size(), Hub: rs.Hub(), Evaluators: evaluators, Commands: rs.Commands, Try: llama.Trier(at), Check: rs.Quiet().checkRun}
+	return evalworker.Options{Threads: rs.Threads, Cache: rs.Cache.Size(), Hub: rs.Hub(), Evaluators: evaluators, Commands: rs.Commands, Try: llama.Trier(at), Check: rs.Quiet().checkRun}
 }
 
 // LlamaOptions returns where llama.cpp is to be found.

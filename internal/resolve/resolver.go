@@ -1,8 +1,10 @@
 package resolve
 
 import (
+	"cmp"
 	"context"
 	"io"
+	"runtime"
 
 	"github.com/paretopress/paretopress/internal/hub"
 	library "github.com/paretopress/paretopress/internal/llama"
@@ -21,6 +23,7 @@ type Resolver struct {
 	Catalog *catalog.Catalog
 	Site    Site
 	Cache   CacheMemory
+	Threads int    // that compute; 0: one for each CPU
 	Llama   string // folder of llama.cpp's libraries; empty: to be found
 	// Commands are those that this process may run: see [evalworker.Options].
 	Commands map[string]string
@@ -46,9 +49,12 @@ func New(c *catalog.Catalog) *Resolver {
 func (rs *Resolver) Quiet() *Resolver {
 	con := &ui.Console{Stdout: io.Discard, Stderr: io.Discard, Getenv: rs.Getenv}
 	quiet := New(&catalog.Catalog{Console: con, Data: rs.Catalog.Data})
-	quiet.Cache, quiet.Llama = rs.Cache, rs.Llama
+	quiet.Cache, quiet.Threads, quiet.Llama = rs.Cache, rs.Threads, rs.Llama
 	return quiet
 }
+
+// ThreadCount returns the number of threads that compute in this process.
+func (rs *Resolver) ThreadCount() int { return cmp.Or(rs.Threads, runtime.GOMAXPROCS(0)) }
 
 // here is the [Site] of workers in this process.
 type here struct{}
