@@ -38,7 +38,7 @@ type storedCost struct {
 func (b *Bank) PutCosts(text, unit string, costs map[string]Cost) error {
 	all := make(map[string]storedCost, len(costs))
 	for level, c := range costs {
-		all[level] = storedCost{base64.StdEncoding.EncodeToString(appendFloats(nil, c.Segments)), c.Error, c.KL}
+		all[level] = storedCost{base64.StdEncoding.EncodeToString(packed.F32.AppendFloats(nil, c.Segments)), c.Error, c.KL}
 	}
 	added, err := b.addCosts(text, unit, all)
 	if err == nil {

@@ -66,15 +66,7 @@ func (in Inputs) appendSum(data []byte, sum []float32) []byte {
 		return in.appendCorrelations(data)
 	}
 	for i := range in.Cols {
-		data = appendFloats(data, sum[i*in.Cols+i:(i+1)*in.Cols])
-	}
-	return data
-}
-
-// appendFloats appends little-endian float32 numbers.
-func appendFloats(data []byte, numbers []float32) []byte {
-	for _, x := range numbers {
-		data = binary.LittleEndian.AppendUint32(data, math.Float32bits(x))
+		data = packed.F32.AppendFloats(data, sum[i*in.Cols+i:(i+1)*in.Cols])
 	}
 	return data
 }
@@ -114,7 +106,7 @@ func (b *Bank) PutInputs(block int, all []Inputs) error {
 	for _, in := range all {
 		data = slices.Grow(data, int(in.Bytes()))
 		for e := range in.Experts {
-			data = appendFloats(data, in.ByExpert[e])
+			data = packed.F32.AppendFloats(data, in.ByExpert[e])
 			if in.HasOwn {
 				data = in.appendSum(data, in.Own[e])
 			}

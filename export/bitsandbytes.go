@@ -97,5 +97,5 @@ func fourBitArrays(name string, w *packed.BitsAndBytes, s scheme) []array {
 
 // writeFloats returns a function that writes float32 numbers.
 func writeFloats(x []float32) func(io.Writer) error {
-	return writeBytes(appendNumbers(nil, "F32", x))
+	return writeBytes(packed.F32.AppendFloats(nil, x))
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/float16"
+	"github.com/paretopress/paretopress/internal/packed"
 )
 
 // chunk is the number of weights to decode at a time.
@@ -135,12 +136,13 @@ func (e *hfExport) dense(name string, shape []int, decode func(first, n int, dst
 	return array{name: name, dtype: e.options.Dtype, shape: shape, write: func(w io.Writer) error {
 		step := min(max(chunk/cols, 1), rows)
 		values, raw := make([]float32, step*cols), make([]byte, 0, 4*step*cols)
+		kind := map[string]packed.GGMLType{"F32": packed.F32, "F16": packed.F16, "BF16": packed.BF16}[e.options.Dtype]
 		var change rounding
 		for first := 0; first < rows; first += step {
 			n := min(step, rows-first)
 			x := values[:n*cols]
 			decode(first, n, x)
-			raw = appendNumbers(raw[:0], e.options.Dtype, x)
+			raw = kind.AppendFloats(raw[:0], x)
 			if at := change.add(x, raw, e.options.Dtype); at >= 0 {
 				return fmt.Errorf("tensor %s: the weight in row %d, column %d, %v, is not finite in %s%s", name, first+at/cols, at%cols, x[at], e.options.Dtype, e.rangeAdvice())
 			}
@@ -166,25 +168,6 @@ func (e *hfExport) rangeAdvice() string {
 		return ": use BF16"
 	}
 	return ""
-}
-
-// appendNumbers appends numbers in a type, rounded to the nearest, ties to even.
-func appendNumbers(dst []byte, dtype string, x []float32) []byte {
-	switch dtype {
-	case "BF16":
-		for _, v := range x {
-			dst = binary.LittleEndian.AppendUint16(dst, float16.EncodeBF16(v))
-		}
-	case "F16":
-		for _, v := range x {
-			dst = binary.LittleEndian.AppendUint16(dst, float16.EncodeF16(v))
-		}
-	default:
-		for _, v := range x {
-			dst = binary.LittleEndian.AppendUint32(dst, math.Float32bits(v))
-		}
-	}
-	return dst
 }
 
 // rounding counts and measures the changes to the values of a tensor.

@@ -2,10 +2,8 @@ package model
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"strings"
 
@@ -78,7 +76,7 @@ func (t Tensor) inF32() Tensor { return t.mapped(nil) }
 
 // vectorOf returns a tensor of the given numbers.
 func vectorOf(x []float32) Tensor {
-	return Tensor{Shape: []int{len(x)}, Type: "F32", kind: packed.F32, data: appendNumbers(nil, x, packed.F32)}
+	return Tensor{Shape: []int{len(x)}, Type: "F32", kind: packed.F32, data: packed.F32.AppendFloats(nil, x)}
 }
 
 func (a *assembled) cols() int { return a.shape[len(a.shape)-1] }
@@ -156,25 +154,10 @@ func (a *assembled) ReadAt(p []byte, off int64) (n int, _ error) {
 		}
 		row = slices.Grow(row[:0], a.cols())[:a.cols()]
 		a.decodeRows(r, 1, row)
-		encoded = appendNumbers(encoded[:0], row, a.kind)
+		encoded = a.kind.AppendFloats(encoded[:0], row)
 		n += copy(p[n:], encoded[skip:])
 	}
 	return n, nil
-}
-
-// appendNumbers appends numbers as F32, F16 or BF16.
-func appendNumbers(b []byte, numbers []float32, kind packed.GGMLType) []byte {
-	for _, x := range numbers {
-		switch kind {
-		case packed.F16:
-			b = binary.LittleEndian.AppendUint16(b, float16.EncodeF16(x))
-		case packed.BF16:
-			b = binary.LittleEndian.AppendUint16(b, float16.EncodeBF16(x))
-		default:
-			b = binary.LittleEndian.AppendUint32(b, math.Float32bits(x))
-		}
-	}
-	return b
 }
 
 // StoredBytes returns the bytes that a tensor of a [Config.Listed] model has in its GGUF file, in

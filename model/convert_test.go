@@ -82,7 +82,7 @@ func TestConvertedLikeLlamaCpp(t *testing.T) {
 				}
 				stored, _ := ck.StoredBytes(listed.Name)
 				data, _ := io.ReadAll(stored) // in pieces that are no whole rows
-				if !slices.Equal(data, appendNumbers(nil, numbers, listed.Type)) {
+				if !slices.Equal(data, listed.Type.AppendFloats(nil, numbers)) {
 					t.Errorf("the bytes of %s are not its numbers", listed.Name)
 				}
 			}

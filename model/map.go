@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/machine"
 )
 
 // errEmpty is the error of an empty file, which some files beside a model may be.
@@ -56,7 +57,7 @@ func mapFile(path string) (*file, error) {
 	if size != int64(int(size)) {
 		return nil, fmt.Errorf("%s: %d bytes do not fit this machine's address space", path, size)
 	}
-	data, free, err := mapping(f, int(size))
+	data, free, err := machine.Map(f, int(size))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

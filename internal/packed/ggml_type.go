@@ -209,3 +209,19 @@ func decodeF32s(dst []float32, src []byte) {
 		dst[i] = math.Float32frombits(binary.LittleEndian.Uint32(src[4*i:]))
 	}
 }
+
+// AppendFloats appends numbers to b in type t, which is F32, F16 or BF16: little-endian, rounded to
+// the nearest, ties to even.
+func (t GGMLType) AppendFloats(b []byte, numbers []float32) []byte {
+	for _, x := range numbers {
+		switch t {
+		case F16:
+			b = binary.LittleEndian.AppendUint16(b, float16.EncodeF16(x))
+		case BF16:
+			b = binary.LittleEndian.AppendUint16(b, float16.EncodeBF16(x))
+		default:
+			b = binary.LittleEndian.AppendUint32(b, math.Float32bits(x))
+		}
+	}
+	return b
+}

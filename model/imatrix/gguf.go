@@ -1,7 +1,6 @@
 package imatrix
 
 import (
-	"encoding/binary"
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/fault"
@@ -72,8 +71,8 @@ func (f *File) GGUF() []byte {
 	var tensors []gguf.Tensor
 	for _, e := range f.Entries {
 		n := len(e.Counts)
-		tensors = append(tensors, gguf.Tensor{Name: e.Tensor + sumsSuffix, Shape: []int{n, len(e.Sums) / n}, Type: packed.F32, Data: appendFloats(nil, e.Sums)},
-			gguf.Tensor{Name: e.Tensor + countsSuffix, Shape: []int{n, 1}, Type: packed.F32, Data: appendFloats(nil, e.Counts)})
+		tensors = append(tensors, gguf.Tensor{Name: e.Tensor + sumsSuffix, Shape: []int{n, len(e.Sums) / n}, Type: packed.F32, Data: packed.F32.AppendFloats(nil, e.Sums)},
+			gguf.Tensor{Name: e.Tensor + countsSuffix, Shape: []int{n, 1}, Type: packed.F32, Data: packed.F32.AppendFloats(nil, e.Counts)})
 	}
 	out := gguf.Header(m, tensors)
 	for _, t := range tensors {
@@ -87,9 +86,4 @@ func floats(data []byte) []float32 {
 	out := make([]float32, len(data)/4)
 	packed.F32.Decode(out, data)
 	return out
-}
-
-func appendFloats(b []byte, list []float32) []byte {
-	b, _ = binary.Append(b, binary.LittleEndian, list) // which cannot fail for numbers
-	return b
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/packed"
 )
 
 // In the older format all numbers have 32 bits, little-endian: the number of entries; for each the
@@ -81,7 +82,7 @@ func (f *File) Older() []byte {
 			}
 			values[i] = float32(mean * chunks)
 		}
-		out = appendFloats(out, values)
+		out = packed.F32.AppendFloats(out, values)
 	}
 	out = append(le.AppendUint32(nil, uint32(entries)), out...)
 	name := ""

@@ -2,16 +2,13 @@ package llama
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/float16"
 	"github.com/paretopress/paretopress/internal/llama"
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
@@ -180,20 +177,11 @@ func appendRow(b []byte, kind packed.GGMLType, row []float32) ([]byte, error) {
 	if i := slices.IndexFunc(row, func(x float32) bool { return x-x != 0 }); i >= 0 {
 		return b, fault.NotFinite("a weight is %v", row[i])
 	}
-	if kind == packed.Q8_0 {
+	switch kind {
+	case packed.Q8_0:
 		return export.AppendQ8(b, row)
+	case packed.F32, packed.F16, packed.BF16:
+		return kind.AppendFloats(b, row), nil
 	}
-	for _, x := range row {
-		switch kind {
-		case packed.F32:
-			b = binary.NativeEndian.AppendUint32(b, math.Float32bits(x))
-		case packed.F16:
-			b = binary.NativeEndian.AppendUint16(b, float16.EncodeF16(x))
-		case packed.BF16:
-			b = binary.NativeEndian.AppendUint16(b, float16.EncodeBF16(x))
-		default:
-			return b, fmt.Errorf("its tensor was loaded as %v, which cannot be overwritten", kind)
-		}
-	}
-	return b, nil
+	return b, fmt.Errorf("its tensor was loaded as %v, which cannot be overwritten", kind)
 }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package model
+package machine
 
 import (
 	"os"
@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mapping maps the first size bytes of f read-only and shared.
-func mapping(f *os.File, size int) (data []byte, free func() error, err error) {
+// Map maps the first size bytes of f read-only and shared.
+func Map(f *os.File, size int) (data []byte, free func() error, err error) {
 	data, err = unix.Mmap(int(f.Fd()), 0, size, unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		return nil, nil, os.NewSyscallError("mmap", err)

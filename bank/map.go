@@ -1,11 +1,9 @@
-//go:build unix
-
 package bank
 
 import (
 	"os"
 
-	"golang.org/x/sys/unix"
+	"github.com/paretopress/paretopress/internal/machine"
 )
 
 // mapFile maps a file read-only, or reads it if it cannot be mapped.
@@ -19,8 +17,8 @@ func mapFile(path string) (data []byte, info os.FileInfo, unmap func() error, er
 		return nil, nil, nil, err
 	}
 	if n := int(info.Size()); n > 0 && int64(n) == info.Size() {
-		if data, err := unix.Mmap(int(f.Fd()), 0, n, unix.PROT_READ, unix.MAP_SHARED); err == nil {
-			return data, info, func() error { return unix.Munmap(data) }, nil
+		if data, unmap, err := machine.Map(f, n); err == nil {
+			return data, info, unmap, nil
 		}
 	}
 	data, err = os.ReadFile(path)
