@@ -23,7 +23,7 @@ import (
 // All work is stored as it is done. The same call, or the command with --resume, goes on after ctx
 // was cancelled or the process was killed; a job that is done returns at once. A job that was Quick
 // goes on to a better file when it is given again without that. Without a client, a call waits for
-// another one that works on the same run.
+// another call, or a command, that works on the same run.
 //
 // With an error, the result still has the run's ID and Folder once these are known, and the best
 // files so far if there are any. Errors in the job match [ErrUsage]; see also [SettingOf].
@@ -34,9 +34,52 @@ func Compress(ctx context.Context, job Job, o Options) (_ Result, err error) {
 		return Result{}, err
 	}
 	defer rs.CloseModels()
-	p, done, err := begin(ctx, rs, job, o.Out)
+	p, err := plan(ctx, rs, job, o.Out)
 	if err != nil {
 		return Result{}, err
+	}
+	err = carryOut(ctx, rs, p, o.Client)
+	result, unread := resultOf(p)
+	return result, cmp.Or(err, unread)
+}
+
+// plan completes a job. It checks a new run and makes its folder.
+func plan(ctx context.Context, rs *resolve.Resolver, job Job, out string) (p resolve.RunPlan, err error) {
+	r, err := job.request(out)
+	if err == nil {
+		err = rs.CompleteSize(ctx, &r)
+	}
+	if err == nil {
+		p, err = rs.PlanRun(ctx, r)
+	}
+	if err == nil && !p.Exists {
+		_, err = rs.Begin(ctx, &p)
+	}
+	if err == nil {
+		err = rs.Catalog.Create(p.Location, p.Write)
+	}
+	p.Exists = true
+	return p, err
+}
+
+// carryOut does what is left of a run, on the server of c unless that is nil.
+func carryOut(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, c client.Client) (err error) {
+	var release func()
+	if c == nil {
+		release, err = rs.Catalog.Claim(ctx, p.Folder)
+	} else {
+		release, err = catalog.Attend(p.Folder)
+	}
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err := p.Update(); err != nil {
+		return err
+	}
+	done, err := rs.Begin(ctx, &p) // only now, since whoever had the run may have finished it
+	if err != nil {
+		return err
 	}
 	rs.CloseModels() // the work loads its own
 	rs.Commands = p.Job.OwnCommand()
@@ -48,10 +91,10 @@ func Compress(ctx context.Context, job Job, o Options) (_ Result, err error) {
 	switch {
 	case done: // but a user may have moved a file
 		_, err = w.WriteFiles(ctx, payload.WriteFilesInput{Folder: p.Folder}, func(now payload.Progress) { rs.Watch(workflows.ActivityWriteFiles, now) })
-	case o.Client != nil:
+	case c != nil:
 		// Its workflow goes on without this call, so the folder must not say that it stands still.
 		if err = catalog.MarkStopped(p.Folder, ""); err == nil {
-			end, err = onServer(ctx, rs, p, o.Client, work)
+			end, err = onServer(ctx, rs, p, c, work)
 		}
 		err = ui.OrInterrupted(ctx, err)
 	default:
@@ -60,39 +103,12 @@ func Compress(ctx context.Context, job Job, o Options) (_ Result, err error) {
 	for _, note := range end.Checked.Notes {
 		rs.Say("%s", note)
 	}
-	result, unread := resultOf(p)
-	return result, cmp.Or(err, unread)
+	return err
 }
 
-// begin plans a run and makes its folder, or reports that it is done.
-func begin(ctx context.Context, rs *resolve.Resolver, job Job, out string) (p resolve.RunPlan, done bool, err error) {
-	r, err := job.request(out)
-	if err == nil {
-		err = rs.CompleteSize(ctx, &r)
-	}
-	if err == nil {
-		p, err = rs.PlanRun(ctx, r)
-	}
-	if err == nil && p.Exists {
-		err = p.Update()
-	}
-	if err == nil {
-		done, err = rs.Begin(ctx, &p)
-	}
-	if err != nil || done {
-		return p, done, err
-	}
-	return p, false, rs.Catalog.Create(p.Location, p.Write)
-}
-
-// inProcess carries a run out without a server. Its folder tells the command jobs that it is at
-// work, and then how it has ended.
+// inProcess carries a run out without a server. Its folder tells the command jobs how it has
+// ended.
 func inProcess(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, w *evalworker.Workbench) (end payload.RunResult, err error) {
-	release, err := rs.Catalog.Claim(ctx, p.Folder)
-	if err != nil {
-		return end, err
-	}
-	defer release()
 	if err = errors.Join(p.NoteLimits(), catalog.MarkStopped(p.Folder, catalog.StateKilled)); err == nil { // if this process dies
 		end, err = w.Run(ctx, p.Input(), rs.Watch)
 	}

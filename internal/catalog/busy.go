@@ -3,7 +3,6 @@ package catalog
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -13,21 +12,15 @@ import (
 )
 
 // No server knows of a run that a Go program carries out by itself. The program holds the lock of a
-// file in the run's folder instead, which the kernel releases if it dies.
+// file in the run's folder instead, which the kernel releases if it dies. Clients of the run's
+// workflow share that lock. On a file system without locks all go ahead, which only loses time.
 
-// Claim marks the run in a folder as at work until release is called. It waits for another program
-// that has claimed the run.
+// Claim marks the run in a folder as at work until release is called. It waits for others that have
+// claimed or [Attend] the run.
 func (cat *Catalog) Claim(ctx context.Context, folder string) (release func(), err error) {
-	path := filepath.Join(folder, jobdir.Busy)
 	for try := 0; ; try++ {
-		unlock, err := durable.TryLock(path)
-		if err == nil {
-			return func() {
-				_ = os.Remove(path) // a file that stays means nothing without its lock
-				unlock()
-			}, nil
-		} else if !errors.Is(err, durable.ErrLocked) {
-			return func() {}, nil // a file system without locks; two that work in one folder only lose time
+		if release, err = hold(durable.TryLock, folder); err == nil {
+			return release, nil
 		}
 		if try == 1 { // the first time it may have been Claimed that had the lock
 			cat.Say("another program is at work in %s; waiting for its end", folder)
@@ -46,5 +39,24 @@ func Claimed(folder string) error {
 	if !durable.Locked(filepath.Join(folder, jobdir.Busy)) {
 		return nil
 	}
+	return errClaimed(folder)
+}
+
+// Attend keeps programs from claiming the run in a folder until release is called. Its error is the
+// one of [Claimed].
+func Attend(folder string) (release func(), err error) { return hold(durable.TryShare, folder) }
+
+// hold takes the lock of a run. It fails only if somebody else has it.
+func hold(try func(path string) (func(), error), folder string) (release func(), err error) {
+	release, err = try(filepath.Join(folder, jobdir.Busy))
+	if errors.Is(err, durable.ErrLocked) {
+		return nil, errClaimed(folder)
+	} else if err != nil {
+		return func() {}, nil
+	}
+	return release, nil
+}
+
+func errClaimed(folder string) error {
 	return fault.Mark(fault.ErrUnavailable, errors.New("a Go program is at work on the run in "+folder+", and only that program can end it"))
 }

@@ -24,6 +24,9 @@ func TryLock(path string) (unlock func(), err error) { return takeLock(path, tru
 // Share is like Lock for any number of holders at a time, while nobody holds the lock alone.
 func Share(path string) (unlock func(), err error) { return takeLock(path, false, true) }
 
+// TryShare is like Share, but returns an error that wraps [ErrLocked] instead of waiting.
+func TryShare(path string) (unlock func(), err error) { return takeLock(path, false, false) }
+
 func takeLock(path string, exclusive, wait bool) (unlock func(), err error) {
 	for {
 		f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644)
@@ -53,7 +56,7 @@ func Locked(path string) bool {
 		return false
 	}
 	defer f.Close()
-	return flock(f, false, false) != nil
+	return errors.Is(flock(f, false, false), ErrLocked)
 }
 
 // same reports whether path still names f. Some programs remove a lock file when they release it,

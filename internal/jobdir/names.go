@@ -38,7 +38,7 @@ const (
 	RunJob      = "job.yaml"          // the job with its defaults
 	Limits      = "limits.json"       // budget and time, if they were changed
 	Quick       = "quick"             // empty: the run stops at its first file
-	Busy        = "busy"              // empty: locked while a Go program works on the run
+	Busy        = "run.lock"          // empty: locked while a command or a Go program works on the run
 	Named       = "named-file"        // the path that --out gives for a copy of the run's GGUF file
 	Journal     = "journal.json"      // how far the folder has come in its journal in the store
 	Text        = "text.txt"          // the text of a job that names none

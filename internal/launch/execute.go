@@ -90,6 +90,13 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 	if err := ln.Catalog.Create(p, do.Write); err != nil {
 		return err
 	}
+	if k == catalog.Run {
+		release, err := catalog.Attend(p.Folder)
+		if err != nil {
+			return err
+		}
+		defer release()
+	}
 	if err := ln.start(ctx, b, p, do); err != nil {
 		if ctx.Err() != nil { // it may have been started
 			return ln.leave(b, k, p, o.quick)
