@@ -233,6 +233,7 @@ func (p *pipeline) finalists(ctx workflow.Context, step int) error {
 	p.status.Groups = len(groups)
 	for i, g := range groups {
 		p.status.Group = i
+		p.batches.done, p.batches.total = 0, 0 // or the last group's would make this one look done
 		if i == 1 && !p.enough {
 			if err := p.answered(ctx); err != nil {
 				return err

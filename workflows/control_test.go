@@ -276,3 +276,16 @@ func TestTimeEndsTheSearch(t *testing.T) {
 		})
 	}
 }
+
+// The batches of the answers must not count as progress of the baselines.
+func TestBaselinesBeginWithNothingDone(t *testing.T) {
+	acts := &flowtest.Activities{Groups: true}
+	e := newEnv(t, acts, time.Minute, time.Minute)
+	e.OnActivity(workflows.ActivityReport, mock.Anything, mock.Anything).Return(acts.Report).After(time.Hour)
+	var st payload.Status
+	e.at(30*time.Minute, func() { st = e.status() })
+	e.result(input())
+	require.Equal(t, payload.PhaseFinalists, st.Phase)
+	require.Equal(t, 1, st.Group)
+	require.Zero(t, st.BatchDone)
+}

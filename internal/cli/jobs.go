@@ -8,7 +8,6 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
-	enumspb "go.temporal.io/api/enums/v1"
 
 	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -63,6 +62,11 @@ func (s *session) jobsCommand() *cobra.Command {
 				return err
 			}
 			control, err := workflows.Update(ctx, b.Client, id, name)
+			if err != nil && name == workflows.UpdatePause { // like a second resume, a second pause is no error
+				if st, e := b.Status(ctx, id); e == nil && st.Paused {
+					return s.PrintUpdate(id, "is already paused", payload.Control{Paused: true, Budget: st.Budget}, nil)
+				}
+			}
 			return s.PrintUpdate(id, past, control, err)
 		}
 	}
@@ -191,19 +195,21 @@ func (s *session) jobShow(ctx context.Context, b *launch.Backend, id string) err
 	if err != nil {
 		return err
 	}
-	_, status, err := b.Execution(ctx, id)
+	row, err := b.ServerRow(ctx, id)
 	if err != nil {
 		return err
 	}
 	why := ""
-	if status == enumspb.WORKFLOW_EXECUTION_STATUS_FAILED {
-		why = ui.OneLine(workflows.Cause(b.Client.GetWorkflow(ctx, id, "").Get(ctx, nil)))
+	if row.State == catalog.StateFailed {
+		why = row.Why
 	}
 	if s.JSON {
 		return s.PrintJSON(struct {
+			ID    string `json:"id"`
+			State string `json:"state"` // as in jobs list
 			payload.Status
 			Error string `json:"error,omitempty"` // why the job failed
-		}{st, why})
+		}{id, row.State, st, why})
 	}
 	s.printer.PrintStatus(b, id, st)
 	if why != "" {

@@ -23,12 +23,7 @@ func (s *session) jobRemoveCommand() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use: "rm RUN…", Short: "Remove runs and trainings that are not running, but not the models that they wrote",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return fault.Usage("%s takes the ids or the folders of runs and trainings", cmd.CommandPath())
-			}
-			return nil
-		},
+		Args: someArgs("the ids or the folders of runs and trainings"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, name := range args {
 				if err := s.removeJob(cmd.Context(), name, all); err != nil {

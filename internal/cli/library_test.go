@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -118,4 +119,84 @@ func TestLibraryAtWork(t *testing.T) {
 	job.Quick = false
 	_, err = paretopress.Compress(t.Context(), job, o)
 	require.ErrorIs(t, err, paretopress.ErrUnavailable)
+}
+
+// cue is a writer that calls a function when some text is written to it.
+type cue struct {
+	text string
+	do   func()
+}
+
+func (c cue) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte(c.text)) {
+		c.do()
+	}
+	return len(p), nil
+}
+
+// TestLibraryWaitsForCommand asks for the first file of a run that a command is taking to its end.
+// The call must wait, and must not put the first file in the place of the finished one.
+func TestLibraryWaitsForCommand(t *testing.T) {
+	t.Parallel()
+	env := dataEnv(t)
+	model, text := modeltest.Chat(t)
+	job := paretopress.Job{Quick: true, Settings: map[string]string{"model": model, "text": text, "size": "36kB", "seq-len": "64", "types": "q4_0,q8_0"}}
+	args := []string{"run", "--no-check"}
+	for key, value := range job.Settings {
+		args = append(args, "--"+key, value)
+	}
+	started, code := make(chan struct{}), make(chan int, 1)
+	held, release := context.WithCancel(t.Context())
+	go func() {
+		hold := cue{"folder  ", func() { close(started); <-held.Done() }}
+		code <- Run(t.Context(), Options{Args: args, Stdout: io.Discard, Stderr: hold, Getenv: func(key string) string { return env[key] }})
+	}()
+	select {
+	case <-started:
+	case c := <-code:
+		t.Fatalf("the command has ended with %d", c)
+	}
+	res, err := paretopress.Compress(t.Context(), job, paretopress.Options{
+		Data:     env["PARETOPRESS_DATA"],
+		Logger:   slog.New(slog.NewTextHandler(cue{"waiting for its end", release}, nil)),
+		Progress: func(p paretopress.Progress) { assert.Equal(t, workflows.ActivityWriteFiles, p.Step) },
+	})
+	assert.Error(t, held.Err(), "the call has not waited")
+	release()
+	require.Equal(t, exitOK, <-code)
+	require.NoError(t, err)
+	require.NotNil(t, res.Files[0].KL)
+}
+
+// TestLibraryObeysCommands pauses the workflow of a call twice, and then cancels it.
+func TestLibraryObeysCommands(t *testing.T) {
+	t.Parallel()
+	server, err := devserver.Start(devserver.Options{DataDir: t.TempDir(), Namespace: devserver.DefaultNamespace})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, server.Stop(t.Context())) }()
+	c, err := client.DialContext(t.Context(), client.Options{HostPort: server.Address(), Namespace: devserver.DefaultNamespace})
+	require.NoError(t, err)
+	defer c.Close()
+	env, out := dataEnv(t), filepath.Join(t.TempDir(), "run")
+	env["TEMPORAL_ADDRESS"] = server.Address()
+	model, text := modeltest.Chat(t)
+	job := paretopress.Job{Model: model, Text: text, Settings: map[string]string{"method": "nsga2", "budget": "100000000", "seq-len": "64", "types": "q4_0,q8_0"}}
+	var shown map[string]any
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	res, err := paretopress.Compress(ctx, job, paretopress.Options{Data: env["PARETOPRESS_DATA"], Out: out, Client: c, Progress: func(p paretopress.Progress) {
+		switch {
+		case shown != nil:
+		case p.Step == "search":
+			object(t, env, "jobs", "pause", out)
+		case p.Step == "paused":
+			assert.Equal(t, true, object(t, env, "jobs", "pause", out)["paused"])
+			shown = object(t, env, "jobs", "show", out)
+			object(t, env, "jobs", "cancel", out)
+		}
+	}})
+	require.ErrorIs(t, err, context.Canceled)
+	require.ErrorContains(t, err, "cancelled on the server")
+	require.Equal(t, res.ID, shown["id"])
+	require.Equal(t, "paused", shown["state"])
 }

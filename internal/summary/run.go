@@ -75,7 +75,7 @@ func (pr *Printer) PrintResult(p resolve.RunPlan, b *launch.Backend, took time.D
 	if took > 0 {
 		pr.Printf(", %s", ui.ShortDuration(took))
 	}
-	pr.Printf("; %s", endOf(p.Job, front))
+	pr.Printf("; %s", payload.WhyEnded(endOf(p.Job, front)))
 	pr.Printf("\nfolder  %s\nreport  %s\n", p.Folder, results.ReportPath(p.Folder))
 	for _, f := range front.Files {
 		pr.Printf("file    %s  %s\n", f.Path, f.ID)

@@ -368,5 +368,5 @@ func (p *Progress) sayEnd(st payload.Status) {
 		return
 	}
 	p.ended = true
-	p.Say("ended   the search, since %s", cmp.Or(st.Search.Ended, payload.EndedBudget))
+	p.Say("ended   the search, since %s", payload.WhyEnded(st.Search.Ended))
 }

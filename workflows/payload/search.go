@@ -54,7 +54,7 @@ func (s State) Line(budget int64) string {
 	p := s.Progress(budget)
 	line := fmt.Sprintf("%d %%, %d of %d %s, %s", p.Percent(), p.Done, p.Total, p.Unit, p.Note)
 	if s.Ended != "" {
-		line += "; " + s.Ended
+		line += "; " + WhyEnded(s.Ended)
 	}
 	return line
 }
@@ -62,3 +62,15 @@ func (s State) Line(budget int64) string {
 // Percent returns the share of the work that is done, from 0 to 100 and rounded down; 0 while the
 // total is not known.
 func (p Progress) Percent() int64 { return 100 * min(p.Done, p.Total) / max(1, p.Total) }
+
+// WhyEnded returns a reason for the end of a search, such as [EndedTime], in words for people. The
+// reasons themselves are stored in folders and histories, and cannot be reworded.
+func WhyEnded(reason string) string {
+	switch reason {
+	case "":
+		return EndedBudget
+	case EndedPrices:
+		return "no other mix of types is expected to be better"
+	}
+	return reason
+}
