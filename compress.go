@@ -25,8 +25,8 @@ import (
 // goes on to a better file when it is given again without that. Without a client, a call waits for
 // another call, or a command, that works on the same run.
 //
-// With an error, the result still has the run's ID and Folder once these are known, and the best
-// files so far if there are any. Errors in the job match [ErrUsage]; see also [SettingOf].
+// With an error, the result still has the run's ID and Folder once its work has begun, and the
+// best files so far if there are any. Errors in the job match [ErrUsage]; see also [SettingOf].
 func Compress(ctx context.Context, job Job, o Options) (_ Result, err error) {
 	defer classify(&err)
 	rs, err := o.resolver()
@@ -38,12 +38,18 @@ func Compress(ctx context.Context, job Job, o Options) (_ Result, err error) {
 	if err != nil {
 		return Result{}, err
 	}
+	release, err := rs.Catalog.Enter(ctx, catalog.Run, p.Location, o.Client == nil, p.Write)
+	if err != nil {
+		return Result{}, err
+	}
+	defer release()
+	p.Exists = true
 	err = carryOut(ctx, rs, p, o.Client)
 	result, unread := resultOf(p)
 	return result, cmp.Or(err, unread)
 }
 
-// plan completes a job. It checks a new run and makes its folder.
+// plan completes a job. It checks a new run, and says what that will take.
 func plan(ctx context.Context, rs *resolve.Resolver, job Job, out string) (p resolve.RunPlan, err error) {
 	r, err := job.request(out)
 	if err == nil {
@@ -55,25 +61,11 @@ func plan(ctx context.Context, rs *resolve.Resolver, job Job, out string) (p res
 	if err == nil && !p.Exists {
 		_, err = rs.Begin(ctx, &p)
 	}
-	if err == nil {
-		err = rs.Catalog.Create(p.Location, p.Write)
-	}
-	p.Exists = true
 	return p, err
 }
 
 // carryOut does what is left of a run, on the server of c unless that is nil.
-func carryOut(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, c client.Client) (err error) {
-	var release func()
-	if c == nil {
-		release, err = rs.Catalog.Claim(ctx, p.Folder)
-	} else {
-		release, err = catalog.Attend(p.Folder)
-	}
-	if err != nil {
-		return err
-	}
-	defer release()
+func carryOut(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, c client.Client) error {
 	if err := p.Update(); err != nil {
 		return err
 	}

@@ -1,15 +1,20 @@
 package paretopress_test
 
 import (
+	"bytes"
 	"context"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/paretopress/paretopress"
@@ -220,4 +225,44 @@ func TestLimits(t *testing.T) {
 		require.ErrorIs(t, err, paretopress.ErrUsage)
 		require.Equal(t, setting, paretopress.SettingOf(err))
 	}
+}
+
+// sized returns a quick job for a file of a size.
+func sized(job paretopress.Job, size string) paretopress.Job {
+	job.Size, job.Quick, job.Settings = size, true, maps.Clone(job.Settings)
+	delete(job.Settings, "target")
+	return job
+}
+
+// Both jobs find the folder free. One must be refused, and not be given the other's file.
+func TestTwoJobsRaceForOneFolder(t *testing.T) {
+	job, o := small(t), paretopress.Options{Data: t.TempDir(), Out: filepath.Join(t.TempDir(), "run")}
+	var won atomic.Int32
+	var both sync.WaitGroup
+	for _, size := range []string{"36kB", "38kB"} {
+		both.Go(func() {
+			if res, err := paretopress.Compress(t.Context(), sized(job, size), o); err != nil {
+				assert.ErrorIs(t, err, paretopress.ErrUsage)
+				assert.Empty(t, res.Files)
+			} else {
+				won.Add(1)
+				assert.Equal(t, size, res.Files[0].Size)
+			}
+		})
+	}
+	both.Wait()
+	require.EqualValues(t, 1, won.Load())
+}
+
+func TestOlderRunLeavesNewerFile(t *testing.T) {
+	job, data, path := small(t), t.TempDir(), filepath.Join(t.TempDir(), "served.gguf")
+	after := func(size, out string) []byte {
+		_, err := paretopress.Compress(t.Context(), sized(job, size), paretopress.Options{Data: data, Out: out})
+		require.NoError(t, err)
+		return read(t, path)
+	}
+	older, newer := after("36kB", path), after("38kB", path)
+	require.False(t, bytes.Equal(older, newer))
+	require.True(t, bytes.Equal(newer, after("36kB", "")), "it was not asked to write there")
+	require.True(t, bytes.Equal(older, after("36kB", path)), "now it was")
 }

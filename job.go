@@ -32,7 +32,8 @@ type Job struct {
 	Force bool
 	// Settings has any other key of a run's job.yaml, with its value as the flag of that name takes
 	// it: {"deployable": "vllm", "calibration-tokens": "32k", "target": "bpw=4"}. Flags that say
-	// where a job runs, such as --store and --threads, are no such keys: see [Options].
+	// where a job runs, such as --store and --threads, are no such keys: see [Options]. The fields
+	// above win over keys of the same names.
 	Settings map[string]string
 }
 

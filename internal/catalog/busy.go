@@ -1,29 +1,52 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/internal/jobs"
 )
 
 // No server knows of a run that a Go program carries out by itself. The program holds the lock of a
-// file in the run's folder instead, which the kernel releases if it dies. Clients of the run's
-// workflow share that lock. On a file system without locks all go ahead, which only loses time.
+// file in the job's folder instead, which the kernel releases if it dies. Clients of a job's
+// workflow share that lock. On a file system without locks all go ahead.
 
-// Claim marks the run in a folder as at work until release is called. It waits for others that have
-// claimed or [Attend] the run.
-func (cat *Catalog) Claim(ctx context.Context, folder string) (release func(), err error) {
+// Enter makes a job findable by its id, makes its folder unless it has one, and keeps other jobs
+// out of that until release is called. write writes the job's file.
+//
+// A caller that works alone, without a server, waits until everybody else has left. Others get the
+// error of [Claimed] while there is such a caller.
+func (cat *Catalog) Enter(ctx context.Context, k Kind, p Location, alone bool, write func() error) (release func(), err error) {
+	if err := cmp.Or(cat.RegisterRun(p.ID, p.Folder), os.MkdirAll(p.Folder, 0o755)); err != nil {
+		return nil, err
+	}
+	lock := durable.TryShare
+	if alone {
+		lock = durable.TryLock
+	}
 	for try := 0; ; try++ {
-		if release, err = hold(durable.TryLock, folder); err == nil {
+		if err := k.create(p, write); err != nil {
+			return nil, err
+		}
+		release, held := hold(lock, p.Folder)
+		id, _ := jobs.ReadID(p.Folder) // whoever has the lock may not have written it yet
+		if held && (id == p.ID || id == "" && p.Exists) {
 			return release, nil
 		}
-		if try == 1 { // the first time it may have been Claimed that had the lock
-			cat.Say("another program is at work in %s; waiting for its end", folder)
+		switch release(); {
+		case id != "" && id != p.ID:
+			return nil, fault.BadSetting("out", "another job, %s, has just begun in %s; take another folder", id, p.Folder)
+		case try == briefTries && alone:
+			cat.Say("another program is at work in %s; waiting for its end", p.Folder)
+		case try == briefTries:
+			return nil, errClaimed(p.Folder)
 		}
 		select {
 		case <-ctx.Done():
@@ -31,6 +54,27 @@ func (cat *Catalog) Claim(ctx context.Context, folder string) (release func(), e
 		case <-time.After(200 * time.Millisecond):
 		}
 	}
+}
+
+// briefTries outlast a process that has the lock only to write a job or to look at it.
+const briefTries = 10
+
+// create writes a new job into its folder, unless somebody is in there or another job has begun
+// there since the folder was chosen.
+func (k Kind) create(p Location, write func() error) error {
+	if p.Exists {
+		return nil
+	}
+	release, held := hold(durable.TryLock, p.Folder)
+	defer release()
+	begun, err := k.Begun(p.Folder)
+	if id, _ := jobs.ReadID(p.Folder); err != nil || !held || begun && id != "" && id != p.ID {
+		return err
+	}
+	if err := jobs.WriteID(p.Folder, p.ID); err != nil {
+		return err
+	}
+	return write()
 }
 
 // Claimed returns an error that matches [fault.ErrUnavailable] while a program has claimed the run
@@ -42,21 +86,15 @@ func Claimed(folder string) error {
 	return errClaimed(folder)
 }
 
-// Attend keeps programs from claiming the run in a folder until release is called. Its error is the
-// one of [Claimed].
-func Attend(folder string) (release func(), err error) { return hold(durable.TryShare, folder) }
-
-// hold takes the lock of a run. It fails only if somebody else has it.
-func hold(try func(path string) (func(), error), folder string) (release func(), err error) {
-	release, err = try(filepath.Join(folder, jobdir.Busy))
-	if errors.Is(err, durable.ErrLocked) {
-		return nil, errClaimed(folder)
-	} else if err != nil {
-		return func() {}, nil
+// hold takes the lock of a job. held is false only if somebody else has it; release is never nil.
+func hold(try func(path string) (func(), error), folder string) (release func(), held bool) {
+	release, err := try(filepath.Join(folder, jobdir.Busy))
+	if err != nil {
+		release = func() {}
 	}
-	return release, nil
+	return release, !errors.Is(err, durable.ErrLocked)
 }
 
 func errClaimed(folder string) error {
-	return fault.Mark(fault.ErrUnavailable, errors.New("a Go program is at work on the run in "+folder+", and only that program can end it"))
+	return fault.Mark(fault.ErrUnavailable, errors.New("a Go program is at work on the run in "+folder+" without a server; commands can only read its state and its front"))
 }

@@ -154,7 +154,7 @@ func (cat *Catalog) Locate(k Kind, name string, key []byte, at Where, keyIn func
 	if err := k.checkOut(p.Folder, models); err != nil {
 		return p, err
 	}
-	if earlier == "" || at.Dry {
+	if earlier == "" || earlier == p.Folder || at.Dry {
 		return p, nil
 	}
 	row, err := ReadRow(p.ID, earlier)
@@ -239,19 +239,4 @@ func (k Kind) checkOut(folder string, models []string) error {
 		return fault.BadSetting("out", "%w; take another folder", err)
 	}
 	return nil
-}
-
-// Create makes a job findable by its id and, unless it has one, makes its folder, with its id and,
-// by write, its file.
-func (cat *Catalog) Create(p Location, write func() error) error {
-	if err := cat.RegisterRun(p.ID, p.Folder); err != nil || p.Exists {
-		return err
-	}
-	if err := os.MkdirAll(p.Folder, 0o755); err != nil {
-		return err
-	}
-	if err := jobs.WriteID(p.Folder, p.ID); err != nil {
-		return err
-	}
-	return write()
 }

@@ -186,7 +186,7 @@ func (s *session) removeBanks(names []string) error {
 	if s.JSON {
 		return s.PrintJSON(map[string]int64{"banks": int64(len(remove)), "freed": freed})
 	}
-	s.Printf("%d banks removed, %s are free\n", len(remove), ui.Megabytes(freed))
+	s.Printf("%d banks removed, %s freed\n", len(remove), ui.Megabytes(freed))
 	if len(runs) > 0 {
 		s.Say("export, eval and --resume build again what they need of %s", strings.Join(runs, ", "))
 	}

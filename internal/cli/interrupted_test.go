@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -55,7 +56,7 @@ func TestJobsThatStandStill(t *testing.T) {
 		}
 		job := jobs.Run{Budget: 150_000}
 		job.SetDefaults()
-		if err := new(catalog.Catalog).Create(catalog.Location{ID: id, Folder: folder}, func() error { return job.Write(folder) }); err != nil {
+		if err := errors.Join(jobs.WriteID(folder, id), job.Write(folder)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -100,7 +101,7 @@ func TestWhyJobsStandStill(t *testing.T) {
 	}
 	job := jobs.Run{}
 	job.SetDefaults()
-	if err := new(catalog.Catalog).Create(catalog.Location{ID: "one", Folder: folder}, func() error { return job.Write(folder) }); err != nil {
+	if err := errors.Join(jobs.WriteID(folder, "one"), job.Write(folder)); err != nil {
 		t.Fatal(err)
 	}
 	for _, state := range []string{catalog.StateKilled, catalog.StateFailed, catalog.StateCancelled, catalog.StateInterrupted, catalog.StateKilled, ""} {

@@ -46,10 +46,11 @@ func (s *session) jobsCommand() *cobra.Command {
 			if err == nil || cmd.Context().Err() != nil {
 				return err
 			}
-			// No server is needed to see that a job is done, nor one that knows it.
+			// No server is needed to see that a job is done or stands still, nor one that knows it.
 			if id, folder, unknown, e := s.catalog.Identify(args[0]); unknown == nil && e == nil {
-				if row, e := catalog.ReadRow(id, folder); e == nil && row.Done() {
-					return s.printer.PrintDone(row)
+				serverless := errors.As(err, new(idleError)) || catalog.Claimed(folder) != nil
+				if row, e := catalog.ReadRow(id, folder); e == nil && (row.Done() || use == "show" && serverless) {
+					return s.printer.PrintRow(row)
 				}
 			}
 			return err
@@ -70,13 +71,15 @@ func (s *session) jobsCommand() *cobra.Command {
 			return s.PrintUpdate(id, past, control, err)
 		}
 	}
+	resume := &cobra.Command{Use: "resume RUN", Short: "Resume a run or training that is paused or was interrupted", Args: exactArgs(1, "the id or the folder of a run or training"),
+		RunE: func(cmd *cobra.Command, args []string) error { return s.jobResume(cmd.Context(), args[0]) }}
+	s.limitFlags(resume.Flags())
 	cmd.AddCommand(
 		list("list", "List the runs and trainings of the data folder, and the jobs that the server knows"),
 		look("show", "Print the status of a run or training", s.jobShow),
 		look("watch", "Follow a run or training to its end", s.jobWatch),
 		one("pause", "Pause a run or training", update(workflows.UpdatePause, "paused")),
-		&cobra.Command{Use: "resume RUN", Short: "Resume a run or training that is paused or was interrupted", Args: exactArgs(1, "the id or the folder of a run or training"),
-			RunE: func(cmd *cobra.Command, args []string) error { return s.jobResume(cmd.Context(), args[0]) }},
+		resume,
 		one("stop", "Finish a run now with the front so far, or a training with the steps so far; again, to leave out what is not measured yet", update(workflows.UpdateStop, "stops with the results so far")),
 		s.jobCancelCommand(), s.extendCommand(), s.jobRemoveCommand(),
 	)

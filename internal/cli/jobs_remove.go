@@ -101,6 +101,6 @@ func (s *session) removeJob(ctx context.Context, name string, all bool) error {
 	if len(left) > 0 {
 		rest = fmt.Sprintf("; %s of models and other files stay in %s", ui.Megabytes(after), folder)
 	}
-	s.Printf("%s is removed, %s are free%s\n", id, ui.Megabytes(before-after), rest)
+	s.Printf("%s is removed, %s freed%s\n", id, ui.Megabytes(before-after), rest)
 	return nil
 }

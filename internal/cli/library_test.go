@@ -93,6 +93,7 @@ func TestLibraryAtWork(t *testing.T) {
 		}
 		held = true
 		assert.Contains(t, call(t, env, "jobs", "--json").out, `"state": "running"`)
+		assert.Contains(t, call(t, env, "jobs", "show", out, "--json").out, `"state": "running"`)
 		for _, args := range [][]string{{"jobs", "rm", out}, {"jobs", "cancel", out}, {"run", "--resume", "--out", out}} {
 			r := call(t, env, args...)
 			assert.Equal(t, exitLater, r.code, "%v: %s", args, r.err)
@@ -112,6 +113,9 @@ func TestLibraryAtWork(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, held)
 	require.Contains(t, call(t, env, "jobs").out, catalog.StateQuick)
+	require.NoError(t, catalog.MarkStopped(out, catalog.StateKilled))
+	require.Equal(t, catalog.StateKilled, object(t, env, "jobs", "show", out)["state"])
+	require.Equal(t, exitFailed, call(t, env, "jobs", "watch", out).code)
 
 	o.Client, err = client.NewLazyClient(client.Options{HostPort: closedPort(t), Logger: log.NewStructuredLogger(slog.New(slog.DiscardHandler))})
 	require.NoError(t, err)

@@ -38,7 +38,7 @@ const (
 	RunJob      = "job.yaml"          // the job with its defaults
 	Limits      = "limits.json"       // budget and time, if they were changed
 	Quick       = "quick"             // empty: the run stops at its first file
-	Busy        = "run.lock"          // empty: locked while a command or a Go program works on the run
+	Busy        = "job.lock"          // empty: locked while a command or a Go program works on the job
 	Named       = "named-file"        // the path that --out gives for a copy of the run's GGUF file
 	Journal     = "journal.json"      // how far the folder has come in its journal in the store
 	Text        = "text.txt"          // the text of a job that names none
@@ -158,7 +158,6 @@ var table = []entry{
 	{name: Imatrix, in: Run, traits: Travels},
 	{name: Text, in: Run},
 	{name: Quick, in: Run, traits: Local},
-	{name: Busy, in: Run, traits: Early | Local},
 	{name: Named, in: Run, traits: Early | Replaced | Local},
 	{name: Journal, in: Run, traits: Local},
 	{name: Detached, in: Run, traits: Local},
@@ -187,6 +186,7 @@ var table = []entry{
 	{name: Cancelled, in: anyJob, traits: Local},
 	{name: Failed, in: anyJob, traits: Local},
 	{name: Killed, in: anyJob, traits: Local},
+	{name: Busy, in: anyJob, traits: Early | Local},
 	{name: Store, in: anyJob, traits: Early | Local},
 	{name: Place, in: anyJob, traits: Early | Local},
 	{name: ID, in: anyJob, traits: Early | Replaced},

@@ -87,16 +87,11 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 		}
 		return fault.Usage("%s holds an unfinished %s of this job; add --resume to continue it", p.Folder, k.Name)
 	}
-	if err := ln.Catalog.Create(p, do.Write); err != nil {
+	release, err := ln.Catalog.Enter(ctx, k, p, false, do.Write)
+	if err != nil {
 		return err
 	}
-	if k == catalog.Run {
-		release, err := catalog.Attend(p.Folder)
-		if err != nil {
-			return err
-		}
-		defer release()
-	}
+	defer release()
 	if err := ln.start(ctx, b, p, do); err != nil {
 		if ctx.Err() != nil { // it may have been started
 			return ln.leave(b, k, p, o.quick)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/paretopress/paretopress/evalworker"
@@ -40,12 +41,11 @@ func checkNamed(named string, job jobs.Run) error {
 	if named == "" {
 		return nil
 	}
-	files := job.Files()
-	if job.Deployable != jobs.DeployableGGUF || len(files) == 0 {
+	paths := namedPaths(named, job)
+	if job.Deployable != jobs.DeployableGGUF || len(paths) == 0 {
 		return fault.BadSetting("out", "%s is the name of a GGUF file, and this job writes none: ask for one with --size, or name a folder", named)
 	}
-	for _, f := range files {
-		path := evalworker.NamedPath(named, f.Size, len(files))
+	for _, path := range paths {
 		if durable.Covers(path, job.Model, job.Teacher) != "" {
 			return fault.BadSetting("out", "%s is the model that the run reads; take another name", path)
 		}
@@ -63,7 +63,7 @@ func checkNamed(named string, job jobs.Run) error {
 
 // Write writes the job of a new run into its folder.
 func (p RunPlan) Write() error {
-	return errors.Join(p.Job.Write(p.Folder), evalworker.SetNamed(p.Folder, p.named))
+	return errors.Join(p.Job.Write(p.Folder), p.takeName())
 }
 
 // Update notes in the folder of a run that has begun where its models are now, the time for its
@@ -72,5 +72,40 @@ func (p RunPlan) Update() error {
 	if err := cmp.Or(p.noteModels(), p.Job.NoteFitnessLimit(p.Folder)); err != nil || p.named == "" && p.Resume {
 		return err
 	}
-	return evalworker.SetNamed(p.Folder, p.named)
+	return p.takeName()
+}
+
+// takeName notes the path for the run's GGUF file, and takes it from the runs that had it: resumed,
+// they would put their older files back.
+func (p RunPlan) takeName() (err error) {
+	for _, folder := range p.replaces {
+		err = errors.Join(err, evalworker.SetNamed(folder, ""))
+	}
+	return errors.Join(err, evalworker.SetNamed(p.Folder, p.named))
+}
+
+// replacedBy returns the folders of the other runs that keep a file where a run is to have one.
+func (rs *Resolver) replacedBy(p RunPlan) []string {
+	if p.named == "" {
+		return nil
+	}
+	own := namedPaths(p.named, p.Job)
+	_, folders, _ := rs.Catalog.ListRuns() // a run does not fail for the sake of others
+	return slices.DeleteFunc(folders, func(folder string) bool {
+		named := evalworker.Named(folder)
+		if named == "" || folder == p.Folder {
+			return true
+		}
+		job, err := jobs.ReadRun(folder)
+		return err != nil || !slices.ContainsFunc(namedPaths(named, job), func(path string) bool { return slices.Contains(own, path) })
+	})
+}
+
+// namedPaths returns where the files of a job go if its user has named a path.
+func namedPaths(named string, job jobs.Run) (paths []string) {
+	files := job.Files()
+	for _, f := range files {
+		paths = append(paths, evalworker.NamedPath(named, f.Size, len(files)))
+	}
+	return paths
 }

@@ -39,6 +39,7 @@ type RunPlan struct {
 	Force    bool            // as in its request, and so are the next two
 	Check    bool
 	named    string
+	replaces []string // folders of the runs that have written to that path so far
 
 	Relimited bool // the budget or the time is not the one that the run had
 	moved     bool // its models are at other places than its folder says
@@ -87,6 +88,7 @@ func (rs *Resolver) PlanRun(ctx context.Context, r RunRequest) (p RunPlan, err e
 		return p, r.AsTyped(err)
 	}
 	p.Force, p.Check, p.named = r.Force, !r.NoCheck, r.named
+	p.replaces = rs.replacedBy(p)
 	if p.Quick = r.IsQuick(); p.Resume && r.Quick == nil && !p.Relimited {
 		p.Quick = catalog.BegunQuick(p.Folder)
 	}

@@ -44,19 +44,25 @@ func (pr *Printer) printChecked(c payload.Checked) {
 	}
 }
 
-// PrintDone says where the results of a finished job are.
-func (pr *Printer) PrintDone(row catalog.Row) error {
+// PrintRow prints what the folder of a job says: where its results are, or how it goes on.
+func (pr *Printer) PrintRow(row catalog.Row) error {
+	if !row.Done() && row.State != catalog.StateRunning && !catalog.FailedForGood(row.Folder) {
+		row.Resume = pr.Launcher.ResumeCommand(row.ID)
+	}
 	if pr.JSON {
 		return pr.PrintJSON(row)
 	}
-	_, err := fmt.Fprintf(pr.Stdout, "%s %s is %s\nfolder  %s\n", row.Kind, row.ID, row.State, row.Folder)
-	switch {
-	case row.State == catalog.StateQuick:
-		_, err = fmt.Fprintf(pr.Stdout, "more    %s\n", pr.Launcher.ResumeCommand(row.ID))
-	case row.Kind == catalog.Run.Command:
-		_, err = fmt.Fprintf(pr.Stdout, "front   paretopress front %s%s\n", row.ID, pr.Catalog.DataFlag())
+	pr.Printf("%s %s is %s\nfolder  %s\n", row.Kind, row.ID, row.State, row.Folder)
+	if row.Why != "" {
+		pr.Printf("note    %s\n", row.Why)
 	}
-	return err
+	switch {
+	case row.State == catalog.StateQuick || row.Resume != "":
+		pr.Printf("more    %s\n", pr.Launcher.ResumeCommand(row.ID))
+	case row.Kind == catalog.Run.Command:
+		pr.Printf("front   paretopress front %s%s\n", row.ID, pr.Catalog.DataFlag())
+	}
+	return nil
 }
 
 // PrintStatus prints the status of a job and, for a search for subnetworks, of its present step.

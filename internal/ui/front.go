@@ -138,7 +138,7 @@ func (con *Console) PrintFront(f front.Front) {
 	if measured || len(f.Points) == 0 {
 		con.printLegend(f, searched, compare)
 	} else {
-		con.Printf("None is measured yet: these are the mixes that the prices of levels pick. * written as a file\n")
+		con.Printf("None is measured yet: these mixes were picked by their estimated KL. * written as a file\n")
 	}
 	choice := f.HealingChoice()
 	if best, ok := f.Best(); ok && choice == "" && best.Delta == "" {
@@ -153,7 +153,7 @@ func (con *Console) PrintFront(f front.Front) {
 	}
 	for _, p := range f.Points {
 		if p.Refined != nil {
-			con.Printf("%s was %v; baselines with other levels were not\n", p.ID, p.Refined)
+			con.Printf("%s was %v; baselines were not refined, unless they have the same mix\n", p.ID, p.Refined)
 		}
 		if p.Baseline != "" && (choice == "" || !p.Answer) {
 			con.Printf("%s is the baseline %s: the search found nothing better of this size\n", p.ID, p.Baseline)

@@ -198,7 +198,7 @@ func pendingProgress(list []payload.Pending) (done, total int64, unit string) {
 
 // AgainNote is for an activity whose worker has died or was cut off from the server, which is no
 // failure of the job.
-const AgainNote = "again after a silence of its worker"
+const AgainNote = "restarted, since its worker stopped answering"
 
 // againTime is how long AgainNote is displayed: in plain lines at most once.
 const againTime = plainInterval
