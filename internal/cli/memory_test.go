@@ -135,11 +135,14 @@ func TestMaxMemoryRefused(t *testing.T) {
 // The limit must reach the workers and the check at the end, which has a resolver of its own.
 func TestThreads(t *testing.T) {
 	s := newSession(Options{Getenv: func(string) string { return "" }})
-	if err := s.runCommand().ParseFlags([]string{"--threads", "37"}); err != nil {
+	if err := s.runCommand().ParseFlags([]string{"--threads", "37", "--max-memory", "0.5GB"}); err != nil {
 		t.Fatal(err)
 	}
 	if work, check := s.resolver.Options().Threads, s.resolver.Quiet().ThreadCount(); work != 37 || check != 37 {
 		t.Errorf("%d threads for the work and %d for the check, want 37", work, check)
+	}
+	if got, want := s.resolver.LimitFlags(), " --threads 37 --max-memory 500MB"; got != want {
+		t.Errorf("commands are suggested with %q, want %q", got, want)
 	}
 	for _, bad := range []string{"0", "-1", "many"} {
 		if r := call(t, dataEnv(t), "run", "--threads", bad); r.code != exitUsage {

@@ -35,7 +35,7 @@ the command starts its own.`,
   paretopress run --model hf:owner/name --text corpus.txt --size 4.5GB,6GB --time 2h
   paretopress run --model hf:owner/name --size 4.5GB --speed 12
   paretopress run --model hf:owner/name --deployable vllm --target size=4.5GB
-  paretopress run --resume --out my-run`,
+  paretopress run --resume --out my-run --threads 4`,
 		Args: modelArgument,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			flags := cmd.Flags()

@@ -111,6 +111,9 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 	began := time.Now()
 	ln.Say("%-7s %s", k.Name, p.ID)
 	ln.Say("folder  %s", p.Folder)
+	if running && b.other.Embedded {
+		ln.Say("note    process %d is at work on this job already; Ctrl-C here interrupts it there too, unlike in paretopress jobs watch", b.other.PID)
+	}
 	if url := b.RunURL(p.ID); url != "" {
 		ln.Say("watch   %s", url)
 	}
@@ -156,7 +159,7 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 		return fmt.Errorf("%s %s: %w", k.Name, p.ID, err)
 	}
 	if err != nil {
-		how := fmt.Sprintf("resume with: paretopress %s --resume --out %s%s", k.Command, jobs.ShellWord(p.Folder), again(o.quick))
+		how := fmt.Sprintf("resume with: paretopress %s --resume --out %s%s", k.Command, jobs.ShellWord(p.Folder), ln.again(o.quick))
 		return fmt.Errorf("%s %s: %w; %s", k.Name, p.ID, err, cmp.Or(o.Again, how))
 	}
 	return do.Print(b, time.Since(began))
@@ -205,12 +208,12 @@ func (ln *Launcher) goOn(ctx context.Context, b *Backend, o Order, do Steps) err
 // may remove objects one by one.
 const maxRenewals = 20
 
-// again returns the flag with which a job that stops at its first file is resumed.
-func again(quick bool) string {
+// again returns the flags with which a job is resumed as it was run.
+func (ln *Launcher) again(quick bool) string {
 	if quick {
-		return " --quick"
+		return " --quick" + ln.Resolver.LimitFlags()
 	}
-	return ""
+	return ln.Resolver.LimitFlags()
 }
 
 // leave ends a command that the user has interrupted: its job goes on if the server does, and is
@@ -221,14 +224,14 @@ func (ln *Launcher) leave(b *Backend, k catalog.Kind, p catalog.Location, quick 
 		return ui.ErrInterrupted
 	}
 	if b.stays() && ln.Remote != nil {
-		ln.Say("\nthe other machines finish what they have begun; a worker that stays takes a run over after some minutes, and this machine goes on with: paretopress %s --resume --out %s%s%s", k.Command, jobs.ShellWord(p.Folder), again(quick), ln.ServerFlags())
+		ln.Say("\nthe other machines finish what they have begun; a worker that stays takes a run over after some minutes, and this machine goes on with: paretopress %s --resume --out %s%s%s", k.Command, jobs.ShellWord(p.Folder), ln.again(quick), ln.ServerFlags())
 		return ui.ErrInterrupted
 	}
 	if b.stays() {
 		ln.Say("\nthe job continues; watch it with: paretopress jobs watch %s%s", p.ID, ln.ServerFlags())
 		return ui.ErrInterrupted
 	}
-	ln.Say("\nstopping; resume with: paretopress %s --resume --out %s%s%s", k.Command, jobs.ShellWord(p.Folder), again(quick), ln.Catalog.DataFlag())
+	ln.Say("\nstopping; resume with: paretopress %s --resume --out %s%s%s", k.Command, jobs.ShellWord(p.Folder), ln.again(quick), ln.Catalog.DataFlag())
 	if err := ln.interrupt(b, p); err != nil {
 		ln.Say("paretopress: %v", err)
 	}

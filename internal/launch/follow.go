@@ -211,6 +211,6 @@ func (ln *Launcher) warnWithoutWorkers(ctx context.Context, b *Backend, hosted b
 		time.Sleep(pollInterval)
 	}
 	if err == nil && !ok {
-		ln.Say("no worker %s is connected to %s yet; start one with: paretopress worker%s%s", ln.whichJobs()+keyText(key), b.Address, ln.ServerFlags(), ln.StoreFlags())
+		ln.Say("no worker for jobs %s is connected to %s yet; start one with: paretopress worker%s%s", ln.whichJobs()+keyText(key), b.Address, ln.ServerFlags(), ln.StoreFlags())
 	}
 }

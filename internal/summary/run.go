@@ -123,7 +123,7 @@ func (pr *Printer) printNext(p resolve.RunPlan, front front.Front) {
 		pr.Printf("  paretopress report %s%s  # measures %d more baselines\n", p.ID, pr.Catalog.DataFlag(), n)
 	}
 	if more, ok := FurtherSearch(p.Job, front); ok {
-		pr.Printf("  paretopress run --resume --out %s%s%s\n", jobs.ShellWord(p.Folder), more, pr.Catalog.DataFlag())
+		pr.Printf("  paretopress run --resume --out %s%s%s\n", jobs.ShellWord(p.Folder), more+pr.Resolver.LimitFlags(), pr.Catalog.DataFlag())
 	}
 	pr.Printf("  paretopress server%s\n", pr.Catalog.DataFlag())
 }
@@ -142,7 +142,7 @@ func (pr *Printer) QuickResult(p resolve.RunPlan) bool {
 	if largest(front, p.Job) && !p.Job.OnDevice() { // where a smaller mix may be a faster one
 		pr.Printf("note    a larger mix of --types would gain next to nothing, so a search would find nothing better\n")
 	} else {
-		pr.Printf("more    paretopress run --resume --out %s%s  # measures it and goes on to a better one\n", jobs.ShellWord(p.Folder), pr.Catalog.DataFlag())
+		pr.Printf("more    paretopress run --resume --out %s%s  # measures it and goes on to a better one\n", jobs.ShellWord(p.Folder), pr.Resolver.LimitFlags()+pr.Catalog.DataFlag())
 	}
 	if pr.Verbose {
 		pr.PrintShares(front)

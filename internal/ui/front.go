@@ -175,7 +175,7 @@ func (con *Console) PrintFront(f front.Front) {
 	case f.Ended == payload.EndedQuick:
 		con.Printf("a quick run: nothing is measured on held-out text, nor searched\n")
 	case f.Partial:
-		con.Printf("the run had not finished when this was written\n")
+		con.Printf("the run has not finished; these are its results so far\n")
 	}
 	if IsTerminal(con.Stdout) {
 		var places []report.Place

@@ -118,7 +118,9 @@ func (p *Progress) Report(label, unit string, done, total int64, note string) {
 	if t.finished {
 		return
 	}
-	if total > 0 && (t.unit != unit || t.done > total) { // a new kind of work, or less of it
+	// A resumed run leaps over the stages that it has stored, which says nothing about its rate.
+	leap := unit == "" && total == courseTotal && done-t.done > total/5
+	if leap || total > 0 && (t.unit != unit || t.done > total) { // or a new kind of work, or less of it
 		t.unit, t.done, t.first, t.since = unit, done, done, p.now()
 	}
 	if done > t.done {

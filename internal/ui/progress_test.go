@@ -220,3 +220,16 @@ func TestBrokenDisplay(t *testing.T) {
 		t.Errorf("got\n%s", got)
 	}
 }
+
+func TestTimeLeftAfterResuming(t *testing.T) {
+	var out bytes.Buffer
+	now := time.Unix(0, 0)
+	p := &Progress{out: &out, tasks: map[string]*task{}, now: func() time.Time { return now }}
+	for _, done := range []int64{0, 300, 400} {
+		now = now.Add(plainInterval)
+		p.Report(toEnd, "", done, courseTotal, "")
+	}
+	if got := out.String(); strings.Count(got, "left") != 1 || !strings.Contains(got, "1m00s left") {
+		t.Errorf("want a minute left, by the last step alone:\n%s", got)
+	}
+}
