@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,6 +54,11 @@ func (r Row) Done() bool { return r.State == StateDone || r.State == StateQuick 
 // Open reports whether the job's folder does not say how it has ended.
 func (r Row) Open() bool {
 	return r.State == StateUnfinished || r.State == StateKilled || r.State == StateDetached
+}
+
+// Resumable reports whether the job stands still and can go on.
+func (r Row) Resumable() bool {
+	return r.State == StateUnfinished || slices.Contains(Standing, r.State) && !FailedForGood(r.Folder)
 }
 
 // ReadRow returns the row of a job from its folder.

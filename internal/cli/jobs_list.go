@@ -54,7 +54,7 @@ func (s *session) jobsList(ctx context.Context, team string) error {
 				return err
 			}
 		}
-		if row.State == catalog.StateUnfinished || slices.Contains(catalog.Standing, row.State) && !catalog.FailedForGood(folders[i]) {
+		if row.Resumable() {
 			row.Resume = s.launcher.ResumeCommand(row.ID)
 		}
 		rows = append(rows, row)

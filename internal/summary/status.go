@@ -46,7 +46,7 @@ func (pr *Printer) printChecked(c payload.Checked) {
 
 // PrintRow prints what the folder of a job says: where its results are, or how it goes on.
 func (pr *Printer) PrintRow(row catalog.Row) error {
-	if !row.Done() && row.State != catalog.StateRunning && !catalog.FailedForGood(row.Folder) {
+	if row.Resumable() {
 		row.Resume = pr.Launcher.ResumeCommand(row.ID)
 	}
 	if pr.JSON {
