@@ -23,6 +23,18 @@ import (
 	"github.com/paretopress/paretopress/workflows"
 )
 
+// serverAndClient starts a server without workers, which ends with the test.
+func serverAndClient(t *testing.T) (*devserver.Server, client.Client) {
+	t.Helper()
+	server, err := devserver.Start(devserver.Options{DataDir: t.TempDir(), Namespace: devserver.DefaultNamespace})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, server.Stop(context.Background())) })
+	c, err := client.DialContext(t.Context(), client.Options{HostPort: server.Address(), Namespace: devserver.DefaultNamespace})
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	return server, c
+}
+
 // TestLibraryWritesTheSame compares the command with the library, by itself and as a workflow.
 func TestLibraryWritesTheSame(t *testing.T) {
 	modeltest.Slow(t)
@@ -43,12 +55,7 @@ func TestLibraryWritesTheSame(t *testing.T) {
 	}
 	want := object(t, sameRuntime(), args...)
 
-	server, err := devserver.Start(devserver.Options{DataDir: t.TempDir(), Namespace: devserver.DefaultNamespace})
-	require.NoError(t, err)
-	defer func() { require.NoError(t, server.Stop(t.Context())) }()
-	c, err := client.DialContext(t.Context(), client.Options{HostPort: server.Address(), Namespace: devserver.DefaultNamespace})
-	require.NoError(t, err)
-	defer c.Close()
+	server, c := serverAndClient(t)
 	// A worker with a store takes some of the steps, and must not give its store to a job without.
 	working, stop := context.WithCancel(t.Context())
 	env, store, stopped := sameRuntime(), t.TempDir(), make(chan result)
@@ -175,12 +182,7 @@ func TestLibraryWaitsForCommand(t *testing.T) {
 // TestLibraryObeysCommands pauses the workflow of a call twice, and then cancels it.
 func TestLibraryObeysCommands(t *testing.T) {
 	t.Parallel()
-	server, err := devserver.Start(devserver.Options{DataDir: t.TempDir(), Namespace: devserver.DefaultNamespace})
-	require.NoError(t, err)
-	defer func() { require.NoError(t, server.Stop(t.Context())) }()
-	c, err := client.DialContext(t.Context(), client.Options{HostPort: server.Address(), Namespace: devserver.DefaultNamespace})
-	require.NoError(t, err)
-	defer c.Close()
+	server, c := serverAndClient(t)
 	env, out := dataEnv(t), filepath.Join(t.TempDir(), "run")
 	env["TEMPORAL_ADDRESS"] = server.Address()
 	model, text := modeltest.Chat(t)
