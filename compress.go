@@ -44,7 +44,14 @@ func Compress(ctx context.Context, job Job, o Options) (_ Result, err error) {
 	}
 	defer release()
 	p.Exists = true
-	err = carryOut(ctx, rs, p, o.Client)
+	if err := p.Update(); err != nil {
+		return Result{}, err
+	}
+	done, err := rs.Begin(ctx, &p) // only now, since whoever had the run may have finished it
+	if err != nil {
+		return Result{}, err // its files may be damaged, and resultOf would copy them to Out
+	}
+	err = carryOut(ctx, rs, p, done, o.Client)
 	result, unread := resultOf(p)
 	return result, cmp.Or(err, unread)
 }
@@ -65,14 +72,7 @@ func plan(ctx context.Context, rs *resolve.Resolver, job Job, out string) (p res
 }
 
 // carryOut does what is left of a run, on the server of c unless that is nil.
-func carryOut(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, c client.Client) error {
-	if err := p.Update(); err != nil {
-		return err
-	}
-	done, err := rs.Begin(ctx, &p) // only now, since whoever had the run may have finished it
-	if err != nil {
-		return err
-	}
+func carryOut(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, done bool, c client.Client) (err error) {
 	rs.CloseModels() // the work loads its own
 	rs.Commands = p.Job.OwnCommand()
 	work := rs.Options()

@@ -266,3 +266,17 @@ func TestOlderRunLeavesNewerFile(t *testing.T) {
 	require.True(t, bytes.Equal(newer, after("36kB", "")), "it was not asked to write there")
 	require.True(t, bytes.Equal(older, after("36kB", path)), "now it was")
 }
+
+func TestDamagedFileIsNotHandedOver(t *testing.T) {
+	job, o := sized(small(t), "36kB"), paretopress.Options{Data: t.TempDir(), Out: filepath.Join(t.TempDir(), "served.gguf")}
+	res, err := paretopress.Compress(t.Context(), job, o)
+	require.NoError(t, err)
+	good := read(t, o.Out)
+	own, err := filepath.Glob(filepath.Join(res.Folder, "*.gguf"))
+	require.NoError(t, err)
+	require.NoError(t, os.Truncate(own[0], 100))
+	res, err = paretopress.Compress(t.Context(), job, o)
+	require.ErrorContains(t, err, "is not the file that the run wrote")
+	require.True(t, bytes.Equal(good, read(t, o.Out)), "the user's copy was replaced")
+	require.Empty(t, res.Files)
+}

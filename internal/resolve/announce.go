@@ -41,8 +41,8 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	if err := checkDisk(p.Folder, on.Files); err != nil {
 		return err
 	}
-	if len(p.replaces) > 0 && catalog.Exists(p.named) {
-		rs.Say("note    this run replaces %s; the file that is there now stays in %s", p.named, p.replaces[0])
+	if other, _ := rs.Catalog.Writer(p.named); other != "" && catalog.Exists(p.named) { // only for a note
+		rs.Say("note    this run replaces %s; the file that is there now stays in %s", p.named, other)
 	}
 	rs.SayTemplate(p.Job, ck)
 	rs.SayImportance(p.Job, ck)
