@@ -66,15 +66,12 @@ func (f *fetch) cached(commit string, whole bool) (string, bool) {
 	if f.ref.File != "" {
 		return path, !slices.ContainsFunc(fileParts(f.ref.File), func(name string) bool { return !exists(f.snapshotPath(commit, name)) })
 	}
-	need := []string{configFile, weightsFile}
-	if !exists(f.snapshotPath(commit, weightsFile)) {
-		shards, err := readIndex(f.snapshotPath(commit, indexFile))
-		if err != nil {
-			return path, false
-		}
-		need = append(shards, configFile)
+	names, _ := fs.Glob(os.DirFS(path), "*.safetensors") // the pattern is well-formed
+	need, err := weightFiles(names, f.snapshotPath(commit, indexFile))
+	if err != nil {
+		return path, false
 	}
-	for _, name := range need {
+	for _, name := range append(need, configFile) {
 		if !exists(f.snapshotPath(commit, name)) {
 			return path, false
 		}

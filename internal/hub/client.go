@@ -14,7 +14,8 @@ import (
 // Client fetches models. It is safe for concurrent use.
 type Client struct {
 	// CheckConfig judges the config.json of a model before its weights are downloaded. An error
-	// ends the fetch; nil: no model is refused.
+	// ends the fetch. If it is set, models that do not generate text are refused at that point too.
+	// If it is nil, no model is refused.
 	CheckConfig func(config []byte) error
 	// Hold keeps weights from being downloaded: Fetch then returns a [*Lacking] for a model in Hugging
 	// Face's layout whose weights the cache lacks. Files that a reference names are downloaded.
@@ -149,6 +150,9 @@ func (f *fetch) run(ctx context.Context) (m Model, err error) {
 // snapshot downloads the model's files of a commit into the cache. The weights come last, so that a
 // snapshot with weights is complete.
 func (f *fetch) snapshot(ctx context.Context, l listing) (string, error) {
+	if err := f.checkPurpose(ctx, l); err != nil {
+		return "", err
+	}
 	names, err := l.choose(f.ref)
 	if err != nil {
 		return "", err
@@ -185,10 +189,7 @@ func (f *fetch) snapshot(ctx context.Context, l listing) (string, error) {
 
 // shards returns the names of the weights of a commit, whose index is in the cache if it has one.
 func (f *fetch) shards(l listing) ([]string, error) {
-	if l.has(weightsFile) {
-		return []string{weightsFile}, nil
-	}
-	shards, err := readIndex(f.snapshotPath(l.Commit, indexFile))
+	shards, err := weightFiles(l.names(), f.snapshotPath(l.Commit, indexFile))
 	if err != nil {
 		return nil, permanentError{err}
 	}
@@ -197,7 +198,7 @@ func (f *fetch) shards(l listing) ([]string, error) {
 
 // hold returns a [*Lacking] if the cache lacks weights of a commit, whose configuration it has.
 func (f *fetch) hold(ctx context.Context, l listing) error {
-	if !l.has(weightsFile) {
+	if l.has(indexFile) {
 		if err := f.downloadAll(ctx, l.Commit, []string{indexFile}); err != nil {
 			return err
 		}

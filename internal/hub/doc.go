@@ -32,7 +32,7 @@
 //
 // The card and the licence files always are. For a reference with a file, that file is, or all
 // parts of the model of which it is one; otherwise the files that a model needs: config.json, which
-// is judged before anything else comes (see [Client.CheckConfig]), the tokenizer and its templates,
+// is judged first, along with the card (see [Client.CheckConfig]), the tokenizer and its templates,
 // and the weights as safetensors (the files in the index, if there is one). The name of a blob is
 // its SHA-256 or git's hash, which is verified; if a mirror names it otherwise, only its length is
 // checked. Partial downloads are resumed, also by another process, and very large files come in

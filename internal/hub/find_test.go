@@ -63,7 +63,7 @@ func TestFetchWithoutOwner(t *testing.T) {
 	wantError(t, err, true, "none", "no such repository")
 }
 
-// A model that nothing here can read costs its config.json, not its weights.
+// A model that nothing here can read costs its config.json and its card, not its weights.
 func TestCheckConfig(t *testing.T) {
 	w, _ := newTestHub(t)
 	refused := errors.New("no such architecture")
@@ -78,7 +78,7 @@ func TestCheckConfig(t *testing.T) {
 	if !errors.Is(err, refused) {
 		t.Errorf("%v does not match its cause", err)
 	}
-	if got := tree(t, w.repo("snapshots")); len(got) != 1 {
+	if got := tree(t, w.repo("snapshots")); len(got) != 2 {
 		t.Errorf("downloaded %q", got)
 	}
 }

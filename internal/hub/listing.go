@@ -164,7 +164,7 @@ func (l listing) choose(ref Ref) ([]string, error) {
 			names = append(names, name)
 		}
 	}
-	if !l.has(weightsFile) {
+	if l.has(indexFile) {
 		names = append(names, indexFile)
 	}
 	return names, nil

@@ -178,22 +178,27 @@ func Parse(data []byte) (*File, error) {
 		return nil, fault.Malformed("%d metadata keys and %d tensors in a file of %d bytes", keys, tensors, len(data))
 	}
 	g := &File{values: map[string]value{}}
+	if err := g.readMetadata(r, keys); err != nil {
+		return nil, err
+	}
+	return g, g.readTensors(r, tensors)
+}
+
+// readMetadata reads so many keys. After an error, the file has the keys before it.
+func (g *File) readMetadata(r *reader, keys uint64) error {
 	for i := uint64(0); i < keys && r.err == nil; i++ {
 		key := r.name("metadata key")
 		from := r.at
 		v := r.value(r.u32(key), key, 1)
 		if _, ok := g.values[key]; ok && r.err == nil {
-			return nil, fault.Malformed("metadata key %s occurs twice", key)
+			return fault.Malformed("metadata key %s occurs twice", key)
 		}
-		g.values[key] = v
 		if r.err == nil {
-			g.Metadata = append(g.Metadata, Entry{Key: key, Value: data[from:r.at:r.at]})
+			g.values[key] = v
+			g.Metadata = append(g.Metadata, Entry{Key: key, Value: r.data[from:r.at:r.at]})
 		}
 	}
-	if r.err != nil {
-		return nil, r.err
-	}
-	return g, g.readTensors(r, tensors)
+	return r.err
 }
 
 // place is the position of a tensor's data in the file.
