@@ -96,7 +96,8 @@ func TestGemma3Pictures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ck := gemmaFolder(t, 2, map[string]any{"model_type": "gemma3", "architectures": []string{"Gemma3ForConditionalGeneration"}, "text_config": json.RawMessage(text)})
+	ck := gemmaFolder(t, 2, map[string]any{"model_type": "gemma3", "architectures": []string{"Gemma3ForConditionalGeneration"}, "text_config": json.RawMessage(text),
+		"vision_config": map[string]int{"hidden_size": 8}})
 	folder, file := filepath.Join(t.TempDir(), "out"), filepath.Join(t.TempDir(), "out.gguf")
 	inFolder, err := HuggingFace(folder, ck, nil, HFOptions{Dtype: "F32"})
 	if err != nil {

@@ -210,6 +210,9 @@ func newHFExport(ck *model.Checkpoint, cand model.Variant, o HFOptions) (*hfExpo
 	}
 	e.result.Dtype, e.result.Format = e.options.Dtype, FormatDense
 	e.result.Notes = sentences(ck.Warnings())
+	if ck.Pictures() {
+		e.note(noPictures)
+	}
 	if err := e.planCache(); err != nil {
 		return nil, err
 	}

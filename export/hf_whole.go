@@ -44,9 +44,6 @@ func (e *hfExport) planWhole() error {
 		return fmt.Errorf("%s: transformers and vLLM need one width for all layers", narrowed.WidthDifference(blocks))
 	}
 	e.folder = whole(narrowed)
-	if e.ck.Pictures() {
-		e.note(noPictures)
-	}
 	if small {
 		e.note("the folder is as large as that of the model: a GGUF file keeps levels small")
 	}

@@ -86,7 +86,7 @@ func newMLXExport(ck *model.Checkpoint, o MLXOptions) (mlxExport, error) {
 	dtype := packed.AffineLayout{BF16: folder.BF16}.Type()
 	e := &hfExport{
 		ck: ck, config: ck.Config(), options: HFOptions{Dtype: dtype, ShardBytes: cmp.Or(o.ShardBytes, defaultShard), Progress: o.Progress},
-		result: HFResult{Format: FormatMLX, Dtype: dtype},
+		result: HFResult{Format: FormatMLX, Dtype: dtype, Notes: sentences(ck.Warnings())},
 	}
 	if ck.Pictures() {
 		e.note("the model's part for pictures is left out: this folder is for text")

@@ -44,7 +44,7 @@ func (t Tensor) storedAs() packed.GGMLType {
 		return t.kind
 	case *assembled:
 		return a.kind
-	case affine: // what is read back of a folder for MLX must equal what was written
+	case affine, mlxGroups: // what is read back of a folder for MLX must equal what was written
 		return packed.F32
 	}
 	return packed.BF16

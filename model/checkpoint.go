@@ -37,11 +37,11 @@ type Checkpoint struct {
 	inputs  map[string]string             // see RoundedInputs
 	cache   []CachePeaks                  // see CachePeaks
 
-	pictures bool     // see Pictures
-	settings []byte   // config.json, if it is not the file of that name: see textConfig
-	ollama   bool     // the metadata differ from the file's, see fromOllama
-	leftover string   // first tensor of an adapter among the weights; empty: none
-	lost     []string // what a conversion leaves out: see Warnings
+	pictures  bool     // see Pictures
+	settings  []byte   // config.json, if it is not the file of that name: see textConfig
+	corrected bool     // the metadata differ from the file's: see fromOllama and withoutAbsentMTP
+	leftover  string   // first tensor of an adapter among the weights; empty: none
+	lost      []string // see Omissions
 
 	converted  *converter  // that has made the tensors of a folder's; nil: none has
 	generation *Generation // replaces what the files say; nil: nothing does
@@ -81,7 +81,7 @@ func (s source) read(name string) ([]byte, error) {
 // every tensor that the configuration requires exists and has the right shape. Whether weights are
 // finite is checked by [engine.Load] and [Checkpoint.Check]. Errors name the file and the tensor;
 // if the content of a file is the cause, they say what to do next and match [ErrMalformed] or
-// [ErrUnsupported].
+// [ErrUnsupported]. Embedding models, rerankers, classifiers and non-causal models are unsupported.
 func Open(ref string) (*Checkpoint, error) { return open(ref, false) }
 
 // OpenAny is like [Open], and also opens models whose configuration has the list of their matrices
@@ -115,7 +115,7 @@ func open(ref string, any bool) (*Checkpoint, error) {
 		return nil, fmt.Errorf("model %w", adviseGGUF(err))
 	}
 	ck, err := openGGUF(f)
-	if errors.Is(err, fault.ErrUnsupported) {
+	if errors.Is(err, fault.ErrUnsupported) && !wrongPurpose(err) {
 		why := err
 		if ck, err = openListed(f, why); err == nil && !any {
 			return nil, errors.Join(fmt.Errorf("model: %s: %w; %s", f.name, why, whoTakesListed), ck.Close())
@@ -214,9 +214,10 @@ func lazy[T any](c *Checkpoint, read func() (*T, error)) func() (*T, error) {
 		}
 		t, err := read()
 		if c.folder != nil {
+			err = adviseMalformed(err, "copy intact tokenizer files from the original model into the folder")
 			err = adviseFolder(err, c.ref)
 		}
-		if err = adviseGGUF(err); err != nil {
+		if err = adviseGGUF(adviseMalformed(err, convertAgain)); err != nil {
 			return nil, fmt.Errorf("model: %s: %w", c.ref, err)
 		}
 		return t, nil
@@ -275,20 +276,6 @@ func (c *Checkpoint) Vocabulary() (*tokenizer.Vocabulary, error) { return c.voca
 
 // FileBytes returns the size of the files that hold the weights.
 func (c *Checkpoint) FileBytes() int64 { return c.weights }
-
-// Check reads every tensor of the model and returns an error that names the first, in forward
-// order, with a NaN or an infinity.
-func (c *Checkpoint) Check() error {
-	if err := c.open(); err != nil {
-		return err
-	}
-	for _, want := range c.config.Tensors() {
-		if err := c.tensors[want.Name].Check(); err != nil {
-			return fmt.Errorf("model: %s: %w", c.ref, advise(err, "download the model again or, if a training wrote it, give an earlier checkpoint"))
-		}
-	}
-	return nil
-}
 
 // Close unmaps the files. Tensors must not be read afterwards. The configuration stays usable, and
 // so do a digest, a tokenizer and a vocabulary that were read before.

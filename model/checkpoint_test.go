@@ -266,7 +266,7 @@ func TestOpenErrors(t *testing.T) {
 			if err := errors.Join(os.Remove(filepath.Join(dir, "model.safetensors.index.json")), os.Remove(filepath.Join(dir, "model-00001-of-00002.safetensors"))); err != nil {
 				t.Fatal(err)
 			}
-		}), []string{"model-00002-of-00002.safetensors is one of 2 parts, of which the folder has 1"}, ErrMalformed},
+		}), []string{"model-00002-of-00002.safetensors are not one complete set (the folder has 1)"}, ErrMalformed},
 	} {
 		ck, err := Open(test.ref)
 		if err == nil {

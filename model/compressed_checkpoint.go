@@ -64,8 +64,8 @@ func parseQuantization(data json.RawMessage) (*quantizationJSON, error) {
 		return nil, fault.Malformed("weight_block_size is %v, want a number of rows and one of columns", q.Block)
 	case q.Method == methodFP8:
 		return q, nil
-	case q.Method == "" && q.Mode != "" && q.Mode != "affine":
-		return nil, errMLX
+	case q.Method == "" && q.Mode != "" && !slices.Contains(mlxModes, q.Mode):
+		return nil, advise(fault.Unsupported("MLX quantization mode %q", q.Mode), dequantizeMLX)
 	case q.Method == "" && q.Bits > 0 && q.GroupSize > 0:
 		return nil, nil // see unpackMLX
 	case q.Method != "compressed-tensors":

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/purpose"
 )
 
 // configJSON is the part of config.json that determines the computation of a model. Pointers
@@ -130,9 +132,22 @@ func (j *configJSON) sizes(kvHeads, headDim, positions int, normEps, ropeTheta f
 	return c, err
 }
 
+// hasClass reports whether config.json names one of the classes. FSDP puts its name before the
+// class, early checkpoints spell LLaMA, and an extracted text model may keep the outer class.
+func (j *configJSON) hasClass(classes ...string) bool {
+	return slices.ContainsFunc(j.Architectures, func(name string) bool {
+		name = strings.Replace(strings.TrimPrefix(name, "FSDP"), "ForConditionalGeneration", "ForCausalLM", 1)
+		return slices.ContainsFunc(classes, func(class string) bool { return strings.EqualFold(class, name) })
+	})
+}
+
 // wrongClass is the refusal of a model that does not write text.
 func wrongClass(class, want string) error {
-	return advise(fault.Unsupported("model class %q (want %s)", class, want), "give a model that writes text, as AutoModelForCausalLM of transformers saves it")
+	if strings.HasSuffix(class, "Model") && !strings.Contains(class, "Head") {
+		return purpose.Headless(class, want)
+	}
+	return advise(fault.Unsupported("model class %q (want %s)", class, want),
+		"if AutoModelForCausalLM of transformers loads the model without custom code, set architectures to [%q] in config.json", want)
 }
 
 // supported returns an error if the model requires something that this package does not support.
@@ -143,7 +158,7 @@ func (j *configJSON) supported() error {
 		return fault.Malformed("there is no model_type")
 	case f == nil:
 		return fault.Unsupported("architecture %q (want one of %s)", j.ModelType, familyNames(conversions...))
-	case len(j.Architectures) > 0 && !slices.Contains(j.Architectures, f.class):
+	case len(j.Architectures) > 0 && !j.hasClass(f.class):
 		return wrongClass(j.Architectures[0], f.class)
 	case or(j.Experts, 0) > 0 || or(j.LocalExperts, 0) > 0:
 		return fault.Unsupported("mixture of experts")
@@ -166,6 +181,10 @@ func or[T any](p *T, def T) T {
 // CheckConfig returns the error with which [OpenAny] would refuse a folder for its config.json.
 func CheckConfig(data []byte) error {
 	text, err := (&file{name: "config.json", data: data}).text()
+	if err == nil {
+		files := map[string][]byte{"config.json": text}
+		err = purpose.CheckFiles("", func(name string) []byte { return files[name] })
+	}
 	if err == nil {
 		_, err = ParseConfig(text)
 	}

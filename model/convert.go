@@ -21,6 +21,7 @@ type conversion struct {
 	names   []string // model_type in config.json, the usual one first
 	classes []string // in transformers
 	gguf    string   // general.architecture
+	mtp     bool     // its GGUF files can hold a head for multi-token prediction
 
 	// Defaults of transformers for members absent from config.json.
 	kvHeads   int // 0: as many as there are query heads
@@ -51,10 +52,10 @@ func conversionOf(config []byte) *conversion {
 // run converts a model. If stored is nil, it only lists the tensors that config.json implies.
 func (f *conversion) run(config []byte, stored map[string]Tensor) (*converter, error) {
 	v := &converter{family: f, settings: config, stored: stored, unused: maps.Clone(stored), members: map[string]bool{}, keys: map[string]any{}, origins: map[string]Tensor{}}
+	v.columns = map[string]int{}
 	for _, t := range stored {
-		_, quantized := t.compressed.(affine)
 		a, stack := t.compressed.(*assembled) // of gate and up
-		v.exact = v.exact || quantized || stack && len(t.Shape) == 3 && a.kind == packed.F32
+		v.exact = v.exact || t.quantizedByMLX() || stack && len(t.Shape) == 3 && a.kind == packed.F32
 	}
 	v.json.Tie = f.tied
 	if v.read(&v.json); v.err != nil {
@@ -62,7 +63,7 @@ func (f *conversion) run(config []byte, stored map[string]Tensor) (*converter, e
 	}
 	j := &v.json
 	switch {
-	case len(j.Architectures) > 0 && !slices.Contains(f.classes, j.Architectures[0]):
+	case len(j.Architectures) > 0 && !j.hasClass(f.classes...):
 		return nil, wrongClass(j.Architectures[0], f.classes[0])
 	case or(j.HiddenAct, "silu") != "silu":
 		return nil, fault.Unsupported("hidden_act %q (want silu)", *j.HiddenAct)
@@ -112,24 +113,41 @@ func (f *conversion) parse(config []byte) (configJSON, Config, error) {
 	return v.json, c, err
 }
 
+// convertAll converts the tensors of a folder, and fails if any of them has no place in the model.
+func (c *Checkpoint) convertAll(f *conversion, config []byte) (*converter, error) {
+	v, err := f.run(config, c.tensors)
+	if err != nil {
+		return nil, err
+	}
+	if layer := fmt.Sprintf("model.layers.%d.input_layernorm.weight", v.Layers); v.unused[layer].Name != "" {
+		return nil, advise(fault.Unsupported("num_hidden_layers is %d, but the file has more layers (tensor %s)", v.Layers, layer), "correct it in config.json")
+	}
+	maps.DeleteFunc(v.unused, func(name string, _ Tensor) bool { return endsInAny(name, unread) })
+	odd := slices.Sorted(maps.Keys(v.unused))
+	if len(odd) > 0 && mtpTensor.MatchString(odd[0]) {
+		return nil, fault.Malformed("tensor %s is not part of a complete head of this architecture", odd[0])
+	}
+	return v, c.oddTensors(odd)
+}
+
 // convert replaces the tensors of a folder by the tensors of its GGUF file.
 func (c *Checkpoint) convert(f *conversion, config []byte) error {
-	v, err := f.run(config, c.tensors)
+	declared := len(c.config.MTP()) > 0
+	v, err := c.convertAll(f, config)
+	if err != nil && c.dropMTP(withoutAdvice(err).Error()) { // pruning tools, for one, skip the head
+		v, err = c.convertAll(f, config)
+	}
 	if err != nil {
 		return err
 	}
-	if layer := fmt.Sprintf("model.layers.%d.input_layernorm.weight", v.Layers); v.unused[layer].Name != "" {
-		return advise(fault.Unsupported("num_hidden_layers is %d, but the file has more layers (tensor %s)", v.Layers, layer), "correct it in config.json")
-	}
-	maps.DeleteFunc(v.unused, func(name string, _ Tensor) bool { return endsInAny(name, unread) })
-	if err := c.oddTensors(slices.Collect(maps.Keys(v.unused))); err != nil {
-		return err
+	if declared && len(c.mtpTensors()) == 0 {
+		c.noteLostMTP("config.json declares one (mtp_num_hidden_layers), but the checkpoint has no weights for it")
 	}
 	var g *gguf.File
 	if c.config, g, err = v.config(); err != nil {
 		return err
 	}
 	c.parts, c.tensors, c.inputs = []*gguf.File{g}, byName(v.made), nil
-	c.converted, c.lost = v, v.lost
+	c.converted, c.lost = v, append(c.lost, v.lost...)
 	return nil
 }

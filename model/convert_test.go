@@ -128,7 +128,7 @@ func TestConvertedRefusals(t *testing.T) {
 		value       any    // nil removes a tensor
 		want        string
 	}{
-		{"qwen3_moe", expert, nil, "tensor " + expert + " is missing: download"},
+		{"qwen3_moe", expert, nil, "tensor " + expert + " is missing: check"},
 		{"qwen3_moe", expert, []int{16, 64}, "has shape [16 64], want [32 64]"},
 		{"qwen3_moe", "model.layers.0.mlp.gate.bias", []int{4}, "mlp.gate.bias: architecture qwen3moe has no such part"},
 		{"qwen3_moe", "lm_head.weight", nil, "set tie_word_embeddings"},
@@ -136,7 +136,7 @@ func TestConvertedRefusals(t *testing.T) {
 		{"qwen3_moe", "mlp_only_layers", []int{0}, "layers without experts"},
 		{"qwen3_moe", "num_hidden_layers", 1, "the file has more layers"},
 		{"qwen3_moe", "num_experts_per_tok", 5, "experts of a token is 5"},
-		{"qwen3_moe", "architectures", []string{"Qwen3MoeForSequenceClassification"}, "a model that writes text"},
+		{"qwen3_moe", "architectures", []string{"Qwen3MoeForSequenceClassification"}, "a classifier"},
 		{"mixtral", "partial_rotary_factor", 0.5, "partial_rotary_factor"},
 		{"mixtral", "hidden_act", "gelu", "hidden_act"},
 		{"granitemoe", "num_local_experts", 3, "want [3 64]"},
@@ -145,7 +145,7 @@ func TestConvertedRefusals(t *testing.T) {
 		{"qwen3_5", "linear_num_key_heads", 0, "linear_num_key_heads is 0"},
 		{"qwen3_5", "layer_types", []string{"full_attention"}, "1 entries for 4 layers"},
 		{"qwen3_5", "attn_output_gate", false, "attn_output_gate"},
-		{"gemma4_moe", "use_bidirectional_attention", "all", "later tokens"},
+		{"gemma4_moe", "use_bidirectional_attention", "all", "non-causal"},
 		{"gemma4_moe", "per_layer_config", map[string]any{"1": map[string]int{"head_dim": 32}}, "layers of one type that differ"},
 		{"gemma4_moe", "num_kv_shared_layers", 9, "num_kv_shared_layers is 9"},
 	} {

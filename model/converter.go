@@ -22,6 +22,7 @@ type converter struct {
 	members  map[string]bool   // of config.json that the family has read
 	stored   map[string]Tensor // of the folder; nil: only config.json is known
 	unused   map[string]Tensor // stored tensors that were not taken yet
+	columns  map[string]int    // the last dimension of each tensor that was asked for
 
 	meta gguf.Metadata
 	made []Tensor
@@ -120,6 +121,7 @@ func (v *converter) has(name string) bool { return v.stored[name].Name != "" }
 func (v *converter) take(name string, shape ...int) Tensor {
 	t, ok := v.stored[name]
 	delete(v.unused, name)
+	v.columns[name] = shape[len(shape)-1]
 	switch {
 	case v.stored == nil:
 	case !ok:

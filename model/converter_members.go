@@ -15,7 +15,7 @@ import (
 // text: those for training, for the interface of transformers, for special tokens, pictures and
 // sound, and the notes of programs that have saved the model.
 var idleMember = regexp.MustCompile(`^_|^(output_router|output_attentions|output_hidden|return|use_cache|cache|unsloth|vision|video|image|audio|id2|label2|mtp_use|language_model_only)` +
-	`|dtype$|_version$|_token_(id|index)$|dropout$|^initializer_range$|^router_(aux|jitter)|^(quantization|problem_type|auto_map|model_name|chunk_size_feed_forward)$`)
+	`|dtype$|_version$|_token_(id|index)$|dropout$|^initializer_range$|^router_(aux|jitter)|^(quantization|is_causal|problem_type|auto_map|model_name|chunk_size_feed_forward)$`)
 
 // checkMembers names the members of config.json that nothing has read and that are not switched
 // off. transformers ignores them too, so they get a warning, unless the folder asks for code of its

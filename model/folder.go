@@ -1,13 +1,16 @@
 package model
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
+	"path/filepath"
 
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/plaintext"
+	"github.com/paretopress/paretopress/internal/purpose"
 	"github.com/paretopress/paretopress/model/tokenizer"
 )
 
@@ -29,6 +32,9 @@ func openFolder(open source, glob func(pattern string) []string, ref string, lis
 		return f, nil
 	}
 
+	if err := checkPurpose(open, ref); err != nil {
+		return nil, fmt.Errorf("model: %s: %w", ref, err)
+	}
 	f, err := take("config.json")
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("model: %s: %w", ref, advised{fault.Malformed("the folder has no config.json%s", whatFolder(open, glob, ref))})
@@ -40,11 +46,15 @@ func openFolder(open source, glob func(pattern string) []string, ref string, lis
 	if err != nil {
 		return nil, err
 	}
-	if settings, c.pictures = textConfig(settings); c.pictures {
-		c.settings = settings
+	if text, nested := textConfig(settings); nested {
+		c.pictures = declaresEncoder(settings)
+		settings, c.settings = text, text
 	}
 	var j configJSON
 	if j, c.config, err = parseConfig(settings); err != nil {
+		if !json.Valid(settings) {
+			err = advise(err, "correct the JSON, or download the file again")
+		}
 		return nil, fmt.Errorf("model: %s: %w", f.name, err)
 	}
 	if c.config.Listed() && !listed {
@@ -53,13 +63,20 @@ func openFolder(open source, glob func(pattern string) []string, ref string, lis
 	if err := c.takeWeights(take, ref); err != nil {
 		return nil, err
 	}
+	family, converted := j.ModelType, conversionOf(settings)
+	if converted != nil {
+		family = converted.names[0]
+	}
+	if err := c.takeMTPFile(take, converted); err != nil {
+		return nil, err
+	}
 	if err := c.unwrap(); err != nil {
 		return nil, fmt.Errorf("model: %s: %w", ref, err)
 	}
 	if err := c.arrange(settings); err != nil {
 		return nil, fmt.Errorf("model: %s: %w", ref, err)
 	}
-	tok := &tokenizer.Folder{Open: open.read, Glob: glob, Model: settings, Arch: j.ModelType, Rows: c.config.Vocab}
+	tok := &tokenizer.Folder{Open: open.read, Glob: glob, Model: settings, Arch: family, Rows: c.config.Vocab}
 	if tok.Files, err = takeTokenizer(take); err != nil {
 		return nil, err
 	}
@@ -69,15 +86,23 @@ func openFolder(open source, glob func(pattern string) []string, ref string, lis
 	return c, nil
 }
 
+// checkPurpose refuses a checkpoint whose small files show that it does not generate text.
+func checkPurpose(open source, ref string) error {
+	return purpose.CheckFiles(filepath.Base(ref), func(name string) []byte {
+		data, _ := open.read(name) // most checkpoints lack most of these files
+		return data
+	})
+}
+
 // arrange turns the stored tensors into the model's. settings is the text model's config.json.
 func (c *Checkpoint) arrange(settings []byte) error {
 	converted := conversionOf(settings)
+	if why := c.whyNoMTP(converted); why != "" {
+		c.dropMTP(why)
+	}
 	mlx, err := c.unpackMLX(settings)
 	if err != nil {
 		return err
-	}
-	if c.pictures || converted != nil { // text models that were saved alone may keep the prefix
-		c.takeText()
 	}
 	if err := c.fromMLX(); err != nil {
 		return err

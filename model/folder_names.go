@@ -118,7 +118,7 @@ func (t transposed) decodeRows(first, n int, dst []float32) {
 
 func (t transposed) check(name string) error {
 	size := t.kind.BlockBytes()
-	for at := 0; at < len(t.data); at += size {
+	for at := finitePrefix(t.kind, t.data); at < len(t.data); at += size {
 		if !t.kind.Finite(t.data[at : at+size]) {
 			return fault.NotFinite("tensor %s: NaN or infinite weight in row %d, column %d", name, at/size%t.rows, at/size/t.rows)
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/purpose"
 )
 
 // Programs that train or convert models leave their marks in the names of tensors.
@@ -23,28 +24,34 @@ var (
 )
 
 // unwrap gives tensors the names that they had before the model was wrapped for training, and drops
-// what transformers ignores: TRL's value head, and the remains of an adapter. It refuses weights
-// that only PEFT can read.
+// what the text model does not need: vision and audio encoders, TRL's value head, and the remains
+// of an adapter. It refuses classifiers, and weights that only PEFT can read.
 func (c *Checkpoint) unwrap() error {
-	tensors := map[string]Tensor{}
+	tensors, usual, valueHead := map[string]Tensor{}, c.usualNames(), false
 	for _, stored := range slices.Sorted(maps.Keys(c.tensors)) {
 		t := c.tensors[stored]
-		t.Name = wrappers.ReplaceAllString(stored, "")
+		t.Name = usual(wrappers.ReplaceAllString(stored, ""))
 		other, twice := tensors[t.Name]
 		switch {
+		case encoderTensor.MatchString(t.Name):
+			c.pictures = true
 		case peftLayer.MatchString(t.Name):
 			return advise(fault.Malformed("the model was saved with a LoRA adapter that is not merged (tensor %s)", stored), mergeFirst)
 		case loraPart.MatchString(t.Name):
 			c.leftover = cmp.Or(c.leftover, stored)
 		case strings.HasPrefix(t.Name, "v_head."):
-		case twice && !t.equal(other):
+			valueHead = true
+		case twice && !t.identical(other) && !t.equal(other):
 			return fault.Malformed("tensor %s is there twice, with and without a prefix, and with other weights", t.Name)
 		default:
 			tensors[t.Name] = t
 		}
 	}
+	if valueHead {
+		c.lost = append(c.lost, "the value head (v_head) is left out, as in transformers: the result generates text and gives no rewards")
+	}
 	c.tensors = tensors
-	return nil
+	return purpose.CheckTensors(slices.Sorted(maps.Keys(tensors)))
 }
 
 // checkLayers returns an error if the tensors of a folder are for another number of layers than its
@@ -69,7 +76,7 @@ func (c *Checkpoint) checkLayers() error {
 	}
 	cause := fmt.Sprintf("%s is %d, the file has %s", key, c.config.Layers, has)
 	if layers < c.config.Layers {
-		return advise(fault.Malformed("%s", cause), "download the model again, or set it to %d in config.json if layers were removed on purpose", layers)
+		return advise(fault.Malformed("%s", cause), "set it to %d in config.json if layers were removed on purpose, or else add the weight files with the other layers", layers)
 	}
 	return advise(fault.Unsupported("%s (tensor %s)", cause, last), "set it to %d in config.json; export --config leaves layers out", layers)
 }

@@ -68,7 +68,8 @@ func TestWrappedNames(t *testing.T) {
 			"compiled blocks": renaming(".1.", ".1._orig_mod."),
 			"FSDP":            renaming(".1.", ".1._fsdp_wrapped_module._checkpoint_wrapped_module."),
 			"PEFT, merged":    renaming("", "base_model.model."),
-			"value head":      with("v_head.summary.weight", "F32", 1, 8),
+			"Lightning":       renaming("", "model."),
+			"any container":   renaming("", "policy.llm."),
 		} {
 			dir := folderOf(t, modeltest.Families()[family])
 			rewrite(t, dir, change)
@@ -167,15 +168,15 @@ func TestRefusedFolders(t *testing.T) {
 		{tensors(with("_orig_mod.model.norm.weight", "F32", 1)), "is there twice", "save it again"},
 		{tensors(renaming("lm_head.", "v_head.")), "lm_head.weight is missing", "tie_word_embeddings"},
 		{config(`"num_hidden_layers":1`), "num_hidden_layers is 1, the file has 3 layers", "set it to 3"},
-		{config(`"num_hidden_layers":4`), "num_hidden_layers is 4, the file has 3 layers", "download"},
+		{config(`"num_hidden_layers":4`), "num_hidden_layers is 4, the file has 3 layers", "set it to 3"},
 		{config(`"vocab_size":7`), "embed_tokens.weight has shape", "set vocab_size to"},
 		{config(`"intermediate_size":7`), "gate_proj.weight has shape", "config.json describes another model"},
 		{config(`"model_type":"olmo"`), `architecture "olmo"`, "python convert_hf_to_gguf.py "},
-		{config(`"architectures":["LlamaModel"]`), `class "LlamaModel"`, "AutoModelForCausalLM"},
+		{config(`"architectures":["LlamaEagle"]`), `class "LlamaEagle"`, "AutoModelForCausalLM"},
 		{link("model.safetensors"), "model.safetensors is a link to nothing", "cp -rL"},
 		{link("config.json"), "config.json is a link to nothing", "cp -rL"},
 		{link("chat_template.jinja"), "chat_template.jinja is a link to nothing", "cp -rL"},
-		{func(dir string) { writeFile(t, dir, "tokenizer.json", []byte("{")) }, "tokenizer.json", "download"},
+		{func(dir string) { writeFile(t, dir, "tokenizer.json", []byte("{")) }, "tokenizer.json", "intact tokenizer files"},
 	} {
 		dir := folderOf(t, modeltest.Families()["llama"])
 		test.change(dir)
@@ -187,7 +188,7 @@ func TestRefusedFolders(t *testing.T) {
 		refused(t, err, test.cause, test.next)
 	}
 	// The hub's client judges a model by config.json alone.
-	refused(t, CheckConfig([]byte(`{`+llamaJSON+`,"quantization_config":{"group_size":32,"bits":4,"mode":"mxfp4"}}`)), "MLX", "--dequantize")
+	refused(t, CheckConfig([]byte(`{`+llamaJSON+`,"quantization_config":{"group_size":32,"bits":4,"mode":"ternary"}}`)), "MLX", "--dequantize")
 	refused(t, CheckConfig([]byte(`{"model_type":"olmo"}`)), `architecture "olmo"`, "convert_hf_to_gguf.py")
 }
 

@@ -68,7 +68,7 @@ func missingIn(tensors map[string]Tensor, name string, head bool) error {
 	case head:
 		return advise(err, "if the head is the embedding, set tie_word_embeddings to true in config.json; otherwise save the model again from AutoModelForCausalLM")
 	}
-	return err
+	return advise(err, "check that config.json belongs to these weights, and that the whole model was saved (save_pretrained of transformers)")
 }
 
 // misshapenIn returns the refusal of a folder whose tensor, which may be the embeddings, does not

@@ -99,7 +99,7 @@ func describeGemma4(v *converter) {
 			s.matrix("proj", "per_layer_projection", v.Hidden, perLayer)
 			s.norm("post_norm", "post_per_layer_input_norm", v.Hidden)
 		}
-		s.putF32("layer_output_scale.weight", s.take("layer_scalar", 1))
+		s.putF32("layer_output_scale.weight", layerScalar(s))
 	}
 	v.set("attention.sliding_window_pattern", sliding)
 	if kvHeads != v.KVHeads {
@@ -115,6 +115,23 @@ func describeGemma4(v *converter) {
 		s.matrix("per_layer_model_proj", "per_layer_model_projection", v.Layers*perLayer, v.Hidden)
 		s.norm("per_layer_proj_norm", "per_layer_projection_norm", perLayer)
 	}
+}
+
+// layerScalar returns the factor of a block's output. It is a buffer, which tools that save only
+// parameters lose. transformers then takes 1.
+func layerScalar(s scope) Tensor {
+	const name = "layer_scalar"
+	if s.stored == nil || s.has(name) {
+		return s.take(name, 1)
+	}
+	const warning = "the checkpoint lacks layer_scalar tensors, so they count as 1, as in transformers: " +
+		"if the base model has other values, copy them from there"
+	if !slices.Contains(s.lost, warning) {
+		s.lost = append(s.lost, warning)
+	}
+	one := vectorOf([]float32{1})
+	one.Name = s.from + name // MLX exports need the tensor
+	return one
 }
 
 // fullHeads returns the width of a head and the number of KV heads in layers with full attention.

@@ -17,7 +17,7 @@ func openGGUF(f *file) (*Checkpoint, error) { return openParts(f, (*Checkpoint).
 // readGGUF reads a model of one of the families.
 func (c *Checkpoint) readGGUF(stored *gguf.File) (err error) {
 	g := fromOllama(stored)
-	c.meta, c.ollama = g.Metadata, g != stored
+	c.meta, c.corrected = g.Metadata, c.corrected || g != stored
 	tensors := ggufWeights(g)
 	if c.config, err = ggufConfig(g, byName(tensors)); err != nil {
 		return err

@@ -35,7 +35,7 @@ func TestGGUFKeys(t *testing.T) {
 		{"prism.hadamard.version", uint32(1), false},
 		{"gemma3.vocab_size", uint32(5), true},
 		{"gemma3.expert_used_count", uint32(2), true},
-		{"gemma3.pooling_type", uint32(3), true},
+		{"gemma3.pooling_type", uint32(0), true},
 		{"gemma3.vision.block_count", uint32(27), true},
 		{"gemma3.rope.scaling.finetuned", true, true},
 		{"quantize.imatrix.file", "x", true},

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/purpose"
 	"github.com/paretopress/paretopress/model/gguf"
 )
 
@@ -17,8 +18,14 @@ func openParts(f *file, read func(c *Checkpoint, g *gguf.File) error) (*Checkpoi
 	c := &Checkpoint{ref: f.name, tensors: map[string]Tensor{}}
 	g, err := c.joinParts(f)
 	if err == nil {
+		err = purpose.CheckGGUF(g)
+	}
+	if err == nil {
+		g, err = c.withoutAbsentMTP(g)
+	}
+	if err == nil {
 		c.meta = g.Metadata
-		err = read(c, g)
+		err = adviseMalformed(read(c, g), convertAgain)
 	}
 	if err != nil {
 		others := slices.DeleteFunc(c.files, func(other *file) bool { return other == f })

@@ -14,8 +14,8 @@ func (c *Checkpoint) Metadata() gguf.Metadata { return c.meta }
 func (c *Checkpoint) Pictures() bool { return c.pictures }
 
 // ForOllama reports whether llama.cpp cannot load the GGUF file as it is, because Ollama converted
-// it.
-func (c *Checkpoint) ForOllama() bool { return c.ollama || c.pictures }
+// it or because it wrongly declares its last block an MTP head.
+func (c *Checkpoint) ForOllama() bool { return c.corrected || c.pictures }
 
 // Parts returns the content of the GGUF files of the model in their order, one or several. It must
 // not be changed, and is valid until the checkpoint is closed. A folder has none, unless it is

@@ -1,17 +1,12 @@
 package model
 
-import (
-	"regexp"
-	"strings"
-
-	"github.com/paretopress/paretopress/internal/ordered"
-)
+import "github.com/paretopress/paretopress/internal/ordered"
 
 // Most sizes of Gemma 3, Gemma 4 and Qwen3.5 also read pictures, and some sound. In their folders
 // the text model is a part of another, in config.json as in the names of the tensors.
 
 // textConfig returns the config.json of the text model in such a folder, and any other unchanged.
-func textConfig(data []byte) (text []byte, pictures bool) {
+func textConfig(data []byte) (text []byte, nested bool) {
 	all, err := ordered.Parse(data)
 	converted := conversionOf(data) != nil
 	if err != nil || !converted && string(all.Get("model_type")) != `"gemma3"` {
@@ -57,29 +52,11 @@ func textConfig(data []byte) (text []byte, pictures bool) {
 	return text, true
 }
 
-// otherSenses matches the tensors for pictures and sound.
-var otherSenses = regexp.MustCompile(`^(?:vision_tower|multi_modal_projector|visual|audio_tower|embed_vision|embed_audio|vision_embedder)\.`)
-
-// takeText leaves out the tensors for pictures, and gives the others the names that they have in a
-// folder of the text model.
-func (c *Checkpoint) takeText() {
-	tensors := map[string]Tensor{}
-	for name, t := range c.tensors {
-		short := strings.TrimPrefix(name, "model.")
-		if otherSenses.MatchString(short) {
-			continue
-		}
-		if strings.HasPrefix(short, "mtp.") {
-			name = short
-		}
-		if rest, ok := strings.CutPrefix(short, "language_model."); ok {
-			name = strings.TrimPrefix(rest, "model.")
-			if !strings.HasPrefix(name, "lm_head.") {
-				name = "model." + name
-			}
-		}
-		t.Name = name
-		tensors[name] = t
-	}
-	c.tensors = tensors
+// declaresEncoder reports whether a config.json describes a vision or audio encoder. Text-only MLX
+// models have a text_config without one.
+func declaresEncoder(data []byte) bool {
+	all, _ := ordered.Parse(data) // what is not an object declares nothing
+	vision, _ := ordered.Parse(all.Get("vision_config"))
+	audio, _ := ordered.Parse(all.Get("audio_config"))
+	return len(vision)+len(audio) > 0
 }

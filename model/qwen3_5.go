@@ -13,14 +13,14 @@ import (
 // (S. Yang et al., arXiv 2412.06464), the others attention with a gate.
 var qwen35 = conversion{
 	names: []string{"qwen3_5", "qwen3_5_text"}, classes: []string{"Qwen3_5ForCausalLM", "Qwen3_5ForConditionalGeneration"}, gguf: "qwen35",
-	kvHeads: 4, headDim: 256, positions: 32768, normEps: 1e-6, ropeTheta: 1e4,
+	kvHeads: 4, headDim: 256, positions: 32768, normEps: 1e-6, ropeTheta: 1e4, mtp: true,
 	describe: func(v *converter) { describeQwen35(v, func(s scope) { s.mlp("", "mlp", v.FFN) }) },
 }
 
 // qwen35MoE is Qwen3.5 with experts, and with one more that all tokens share.
 var qwen35MoE = conversion{
 	names: []string{"qwen3_5_moe", "qwen3_5_moe_text"}, classes: []string{"Qwen3_5MoeForCausalLM", "Qwen3_5MoeForConditionalGeneration"}, gguf: "qwen35moe",
-	kvHeads: 2, headDim: 256, positions: 32768, normEps: 1e-6, ropeTheta: 1e4,
+	kvHeads: 2, headDim: 256, positions: 32768, normEps: 1e-6, ropeTheta: 1e4, mtp: true,
 	describe: func(v *converter) {
 		j := struct {
 			Shared int `json:"shared_expert_intermediate_size"`
@@ -65,7 +65,7 @@ func describeQwen35(v *converter, ffn func(scope)) {
 	full := v.fullLayers("linear_attention", interval)
 
 	// Fine-tuning with transformers loses the heads, and leaves their number in config.json.
-	heads := v.within("mtp_num_hidden_layers", j.Heads, 0, maxLayers-v.Layers)
+	heads := min(1, v.within("mtp_num_hidden_layers", j.Heads, 0, maxLayers-v.Layers))
 	if v.stored != nil {
 		for heads = 0; v.has(fmt.Sprintf("mtp.layers.%d.input_layernorm.weight", heads)); heads++ {
 		}

@@ -111,7 +111,7 @@ func (t Tensor) Check() error {
 		return t.compressed.check(t.Name)
 	}
 	size := t.kind.BlockBytes()
-	for at := 0; at < len(t.data); at += size {
+	for at := finitePrefix(t.kind, t.data); at < len(t.data); at += size {
 		if !t.kind.Finite(t.data[at : at+size]) {
 			element := at / size * t.kind.Block()
 			return fault.NotFinite("tensor %s: NaN or infinite weight in row %d, column %d or after",

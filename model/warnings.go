@@ -3,6 +3,7 @@ package model
 import (
 	"fmt"
 	"path"
+	"slices"
 )
 
 // mergeFirst is the way on from a model whose adapter is not part of its weights.
@@ -24,10 +25,14 @@ func (c *Checkpoint) Warnings() (lines []string) {
 		lines = append(lines, fmt.Sprintf("the LoRA adapter among the weights (tensor %s) is left out, as in transformers: %s", c.leftover, unless))
 	}
 	if _, err := c.members(GenerationFile); err != nil {
-		lines = append(lines, GenerationFile+" cannot be read as a JSON object, so its sampling settings and end tokens are left out: repair it, or download it again")
+		lines = append(lines, GenerationFile+" cannot be read as a JSON object, so its sampling settings and end tokens are left out: repair or remove it")
 	}
 	if len(c.parts) > 0 && rotates(c.parts[0]) {
 		lines = append(lines, "its matrices are stored rotated: it runs in llama.cpp 0.9.0 and later only")
 	}
 	return append(lines, c.lost...)
 }
+
+// Omissions returns those of the [Checkpoint.Warnings] that are about parts and settings which the
+// model declares or stores but which cannot be used, such as an MTP head that does not fit.
+func (c *Checkpoint) Omissions() []string { return slices.Clone(c.lost) }

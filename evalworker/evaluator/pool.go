@@ -256,6 +256,9 @@ func (p *Pool) shared(ref, path string, listed bool) (*checkpoint, error) {
 		return nil, fault.Mark(fault.ErrJob, err)
 	}
 	d, err := opened.Digest()
+	if err == nil {
+		err = opened.CheckUsed()
+	}
 	if err != nil {
 		opened.Close()
 		return nil, err

@@ -65,6 +65,9 @@ func Open(ctx context.Context, h *host.Host, folder string, report payload.Repor
 			h.Pool.Release(o.Slot)
 		}
 	}()
+	if err := o.Slot.Checkpoint.Check(); err != nil {
+		return o, err
+	}
 	if job.Text == filepath.Join(folder, jobdir.Text) {
 		if err := giveText(ctx, o.Slot, job, report); err != nil {
 			return o, err

@@ -75,6 +75,9 @@ func exportOnce(ctx context.Context, h *host.Host, in writer.Input, report paylo
 		return writer.Result{}, err
 	}
 	defer release()
+	if err := x.Slot.Checkpoint.Check(); err != nil {
+		return writer.Result{}, err
+	}
 	if err := checkForeign(x, in); err != nil {
 		return writer.Result{}, err
 	}

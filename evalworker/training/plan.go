@@ -59,6 +59,9 @@ func NewPlan(ctx context.Context, job jobs.Training, h *hub.Client) (Plan, error
 		return Plan{}, err
 	}
 	defer t.close()
+	if err := t.slot.Checkpoint.Check(); err != nil { // or the result could not be exported
+		return Plan{}, err
+	}
 	if t.teachesItself() {
 		return Plan{}, fault.Mark(fault.ErrJob, jobs.ErrOwnTeacher)
 	}

@@ -63,6 +63,9 @@ type rewriting struct {
 
 // rewrite writes such a file, checks it and moves it to its place.
 func (in Input) rewrite(ctx context.Context, ck *model.Checkpoint, r rewriting, report payload.Reporter) (out Result, err error) {
+	if err := ck.Check(); err != nil {
+		return out, err
+	}
 	if err := checkSources(append(ck.Paths(), in.Config, in.Text, in.Imatrix), append(in.files(), in.Out)...); err != nil {
 		return out, err
 	}

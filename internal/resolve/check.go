@@ -81,13 +81,17 @@ func (rs *Resolver) CheckFiles(ctx context.Context, paths []string, cf CheckOpti
 	var places []int              // where they are in r.Files
 	for i, path := range paths {
 		r.Files = append(r.Files, CheckedFile{Path: path})
-		switch file, err := rs.OpenAny(ctx, path); {
+		file, err := rs.OpenAny(ctx, path)
+		if err == nil {
+			err = file.CheckUsed()
+		}
+		switch {
 		case err == nil:
 			files, places = append(files, file), append(places, i)
 			if adapter := writer.AdapterOf(path); adapter != "" {
 				rs.Say("note    %s is checked without its adapter, %s", path, adapter)
 			}
-		case errors.Is(err, fault.ErrMalformed):
+		case errors.Is(err, fault.ErrMalformed), errors.Is(err, fault.ErrNotFinite):
 			r.Files[i].Result, r.Passed = check.Broken(ui.OneLine(err)), false
 		case !catalog.Exists(path) && !hub.IsRef(hub.Find(path)):
 			return r, fault.AsUsage(err)
@@ -99,6 +103,9 @@ func (rs *Resolver) CheckFiles(ctx context.Context, paths []string, cf CheckOpti
 		return r, nil
 	}
 	ck, err := rs.OpenAny(ctx, cf.Teacher)
+	if err == nil {
+		err = ck.CheckUsed()
+	}
 	if err != nil {
 		return r, fmt.Errorf("--teacher: %w", err)
 	}

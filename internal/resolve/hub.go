@@ -134,20 +134,25 @@ func (rs *Resolver) CloseModels() {
 	clear(rs.models)
 }
 
-// warnOfModel prints, once in a command, what is left out of the model in a folder. The user knows
-// the model as name.
-func (rs *Resolver) warnOfModel(name, folder string) {
-	path, _ := filepath.Abs(folder) // without a working directory there is no folder to find
-	if info, err := os.Stat(folder); err != nil || !info.IsDir() || rs.warned[path] {
+// warnOfModel prints, once in a command, what is left out of the model at a location. The user
+// knows the model as name.
+func (rs *Resolver) warnOfModel(name, location string) {
+	path, _ := filepath.Abs(location) // without a working directory there is no model to find
+	info, err := os.Stat(location)
+	if err != nil || rs.warned[path] {
 		return
 	}
-	ck, err := model.OpenAny(folder)
+	ck, err := model.OpenAny(location)
 	if err != nil {
 		return // the command reports it when it opens the model
 	}
 	defer func() { _ = ck.Close() }() // opened for reading only
 	rs.warned[path] = true
-	for _, line := range ck.Warnings() {
+	lines := ck.Omissions()
+	if info.IsDir() {
+		lines = ck.Warnings()
+	}
+	for _, line := range lines {
 		rs.Say("warning %s: %s", name, line)
 	}
 }

@@ -109,6 +109,9 @@ func (rs *Resolver) SpaceOf(ctx context.Context, job jobs.Run) (inputs.Searched,
 		return inputs.Searched{}, err
 	}
 	searched, err := inputs.Search(ck, job)
+	if err == nil {
+		err = fault.Mark(fault.ErrJob, ck.Check())
+	}
 	if setting := (*fault.SettingError)(nil); errors.Is(err, search.ErrUnreachable) || errors.As(err, &setting) && (setting.Key == "types" || setting.Key == "deployable") {
 		err = fault.AsUsage(err)
 	}

@@ -31,10 +31,32 @@ func (rs *Resolver) CompleteScoring(ctx context.Context, in *score.Input, shorte
 			return err
 		}
 	}
+	if err := rs.inspectScored(ctx, in.Model); err != nil {
+		return err
+	}
 	if shorten {
 		in.SeqLen, err = rs.Within(ctx, in.Model, in.SeqLen)
 	}
 	return err
+}
+
+// inspectScored refuses a model with a NaN that any text would meet, and says what a score does not
+// cover.
+func (rs *Resolver) inspectScored(ctx context.Context, ref string) error {
+	ck, err := rs.OpenAny(ctx, ref)
+	if err != nil {
+		return nil // scoring reports it when it opens the model
+	}
+	if err := ck.CheckUsed(); err != nil {
+		return fault.Mark(fault.ErrJob, err)
+	}
+	if err := ck.Check(); err != nil {
+		rs.Say("warning %v", err)
+	}
+	if ck.Pictures() {
+		rs.Say("note    only the text model is evaluated; vision and audio encoders are left out")
+	}
+	return nil
 }
 
 // CheckScoring returns an error for the first invalid one of the settings that eval and export

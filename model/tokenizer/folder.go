@@ -21,7 +21,7 @@ type Folder struct {
 	Open  func(name string) ([]byte, error) // reads another file of the folder; fs.ErrNotExist if it does not exist
 	Glob  func(pattern string) []string     // lists the files of the folder that match, sorted; nil: none
 	Model []byte                            // config.json
-	Arch  string                            // its model_type
+	Arch  string                            // the usual model_type of its family
 	Rows  int                               // rows of the embedding
 }
 
@@ -142,7 +142,7 @@ func (t *Folder) tokens(j *tokenizerJSON, cfg settings) (*Vocabulary, error) {
 			v.beyond = inJSON(v.beyond)
 			return v, nil
 		}
-		if t.Arch == "gemma4" || t.Arch == "gemma4_text" {
+		if strings.HasPrefix(t.Arch, "gemma4") {
 			return j.gemma4Vocabulary(s), nil
 		}
 	}

@@ -19,7 +19,7 @@ func gemma4Folder(t *testing.T, replace ...string) *Folder {
 		"tokenizer.json":        []byte(strings.NewReplacer(replace...).Replace(text)),
 		"tokenizer_config.json": []byte(`{"bos_token":"<bos>","eos_token":"<turn|>","mask_token":"<mask>"}`),
 	})
-	f.Arch = "gemma4_text"
+	f.Arch = "gemma4_unified"
 	return f
 }
 
