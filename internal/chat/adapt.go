@@ -25,7 +25,7 @@ func adapted(template string) (string, error) {
 		case 0:
 			a.out = append(a.out, "{{"+quoted(p.text)+"}}")
 		case '{':
-			a.out = append(a.out, "{{ "+joined(adaptedTokens(p.tokens))+" }}")
+			a.out = append(a.out, "{{ "+strName+"("+joined(adaptedTokens(withStr(p.tokens)))+") }}")
 		default:
 			a.statement(p.tokens)
 		}
@@ -54,7 +54,7 @@ func (a *adapter) statement(tokens []token) {
 	if len(tokens) > 0 {
 		word = tokens[0].text
 	}
-	tag := "{% " + joined(adaptedTokens(tokens)) + " %}"
+	tag := "{% " + joined(adaptedTokens(withStr(tokens))) + " %}"
 	switch word {
 	case "for":
 		b := block{start: len(a.out)}

@@ -3,6 +3,7 @@ package chat
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -44,6 +45,8 @@ func addFunctions(data map[string]jinja.Value) {
 			return method(args[0].AsString(), args[1:])
 		})
 	}
+	add(strName, str)
+	add(strEachName, strEach)
 	add("_format", format)
 	add("_tojson", toJSON)
 	counted, depth := int64(0), 0
@@ -91,6 +94,8 @@ func count(args []jinja.Value, counted *int64) (jinja.Value, error) {
 	return jinja.NewList(items), nil
 }
 
+var formatVerb = regexp.MustCompile(`%[^a-zA-Z]*[a-zA-Z]`)
+
 // format is the operator % of Python after a text.
 func format(args []jinja.Value, _ map[string]jinja.Value) (jinja.Value, error) {
 	if !args[0].IsString() {
@@ -101,8 +106,11 @@ func format(args []jinja.Value, _ map[string]jinja.Value) (jinja.Value, error) {
 		given = given[0].AsList().Items
 	}
 	values := make([]any, len(given))
+	verbs := formatVerb.FindAllString(strings.ReplaceAll(args[0].AsString(), "%%", ""), -1)
 	for i, a := range given {
 		switch {
+		case i < len(verbs) && strings.HasSuffix(verbs[i], "s") && !a.IsString() && !a.IsUndefined():
+			values[i] = repr(a)
 		case a.IsString():
 			values[i] = a.AsString()
 		case a.IsInt():

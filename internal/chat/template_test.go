@@ -41,6 +41,11 @@ func TestChatTemplate(t *testing.T) {
 		`{{ true is sameas true and 'a' is not in ['b'] and 4 is gt 3 }}{{ 'x' if pad_token is defined else 'y' }}`: "Truey",
 		`{{ {'b': [1, 2.0, none, true, {}], 'a': "é<\n"} | tojson }}`:                                               "{\"b\": [1, 2.0, null, true, {}], \"a\": \"é<\\n\"}",
 		`{{ {'b': ['é'], 'a': 0.5} | tojson(ensure_ascii=true, indent=1, sort_keys=true) }}`:                        "{\n \"a\": 0.5,\n \"b\": [\n  \"\\u00e9\"\n ]\n}",
+		// Values are printed as Python prints them.
+		`{{ 1.0 }} {{ none }} {{ 1234567.5 }} {{ missing }}{{ 'a' if false }}`:      "1.0 None 1234567.5 ",
+		`{{ 1.0 | string }} {{ none | trim }} {{ [1.0, none] | join(',') }}`:        "1.0 None 1.0,None",
+		`{% set x = -2 * 1.0 ~ none ~ (1 ~ 2.0) if true %}{{ x }} {{ '%s' % 1.0 }}`: "-2.0None12.0 1.0",
+		`{{ {'a': [1.0, none, "it's\n"]} }}`:                                        `{'a': [1.0, None, "it's\n"]}`,
 		// Methods of texts.
 		`{{ 'a b c'.split(' ', 1)[1] }}{{ 'a b c'.rsplit(' ', maxsplit=1)[0] }}{{ ' a  b '.split() | length }}`:         "b ca b2",
 		"{{ '\u3000a'.lstrip() }}{{ 'a\x1f'.rstrip() }}{{ 'xay'.strip('yx') }}":                                         "aaa",
