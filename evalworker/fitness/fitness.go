@@ -5,13 +5,10 @@ package fitness
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/paretopress/paretopress/evalworker/rundir"
@@ -73,42 +70,4 @@ func Measure(ctx context.Context, line string, x Subject) (objective.Numbers, er
 		return nil, fault.Mark(ErrCommand, fmt.Errorf("%s %w", args[0], err))
 	}
 	return numbers, nil
-}
-
-// maxNumbers limits the numbers that are kept beside the wanted ones: each is a column of tables.
-const maxNumbers = 6
-
-// parse reads a JSON object that is all of an output or its last line. The names of numbers in
-// inner objects are paths with dots. It returns the wanted numbers, and the outer ones if they are
-// few.
-func parse(out []byte, wanted []string) (objective.Numbers, error) {
-	var object map[string]any
-	if json.Unmarshal(out, &object) != nil && json.Unmarshal([]byte(command.LastLine(out)), &object) != nil {
-		return nil, fmt.Errorf(`printed %.80q last, want JSON such as {%q: 0.5}`, command.LastLine(out), wanted[0])
-	}
-	all, kept := objective.Numbers{}, objective.Numbers{}
-	var walk func(prefix string, object map[string]any)
-	walk = func(prefix string, object map[string]any) {
-		for key, v := range object {
-			switch v := v.(type) {
-			case map[string]any:
-				walk(prefix+key+".", v)
-			case float64:
-				if all[prefix+key] = v; prefix == "" {
-					kept[key] = v
-				}
-			}
-		}
-	}
-	if walk("", object); len(kept) > maxNumbers {
-		clear(kept)
-	}
-	for _, name := range wanted {
-		v, ok := all[name]
-		if !ok {
-			return nil, fmt.Errorf("printed no number %q; it has [%.300s]", name, strings.Join(slices.Sorted(maps.Keys(all)), " "))
-		}
-		kept[name] = v
-	}
-	return kept, nil
 }

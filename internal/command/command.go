@@ -90,5 +90,5 @@ func (t *tail) Write(p []byte) (int, error) {
 // LastLine returns the last line of an output that is not blank.
 func LastLine(out []byte) string {
 	out = bytes.TrimSpace(out)
-	return string(out[bytes.LastIndexByte(out, '\n')+1:])
+	return string(out[bytes.LastIndexAny(out, "\r\n")+1:])
 }
