@@ -35,8 +35,13 @@ func Read(name string) (questions Task, data []byte, err error) {
 	return questions, data, fault.Mark(fault.ErrJob, err)
 }
 
-// Digest returns the digest by which a run knows its file of questions.
+// Digest returns the digest by which a run knows its file of questions. Earlier versions dropped
+// passages and gave any subject MMLU's prompt. Such files have a new digest, so that scores of the
+// old prompts are neither reused nor mixed with new ones.
 func Digest(data []byte) string {
+	if f, err := parseFile("", data); err == nil && f.revised {
+		data = append([]byte("prompts 2\n"), data...)
+	}
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:])
 }

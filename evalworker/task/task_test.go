@@ -48,10 +48,10 @@ func TestLayouts(t *testing.T) {
 			Question{[]Choice{{"Question: dry a cup\nAnswer:", " use a towel"}, {"Question: dry a cup\nAnswer:", " use a river"}}, 0}},
 		{"WinoGrande", `{"sentence": "The cup fit in the bag as the _ was small.", "option1": "bag", "option2": "cup", "answer": "2"}`,
 			Question{[]Choice{{"The cup fit in the bag as the bag", " was small."}, {"The cup fit in the bag as the cup", " was small."}}, 1}},
-		{"MMLU", `{"question": "Two and two? ", "subject": "basic_sums", "choices": ["3", "4"], "answer": 1}`,
+		{"MMLU", `{"question": "Two and two? ", "subject": "abstract_algebra", "choices": ["3", "4"], "answer": 1}`,
 			Question{[]Choice{
-				{"The following are multiple choice questions (with answers) about basic sums.\n\nTwo and two?\nA. 3\nB. 4\nAnswer:", " A"},
-				{"The following are multiple choice questions (with answers) about basic sums.\n\nTwo and two?\nA. 3\nB. 4\nAnswer:", " B"}}, 1}},
+				{"The following are multiple choice questions (with answers) about abstract algebra.\n\nTwo and two?\nA. 3\nB. 4\nAnswer:", " A"},
+				{"The following are multiple choice questions (with answers) about abstract algebra.\n\nTwo and two?\nA. 3\nB. 4\nAnswer:", " B"}}, 1}},
 	} {
 		got, err := Parse("t.jsonl", []byte(c.line+"\n\n"))
 		if err != nil || !reflect.DeepEqual(got, Task{c.want}) {

@@ -32,8 +32,8 @@ line "module: level" for each part that is compressed.
 For a point of a run (RUN POINT, as export takes them) it repeats the run's own measurement.
 
 With --task it also measures the accuracy on multiple-choice questions. The file has a JSON object with
-question, choices and answer (an index from 0 or a letter) on each line, or the lines of ARC, HellaSwag, PIQA,
-WinoGrande or MMLU.`,
+question, choices, answer (an index from 0, a letter or a choice's text) and optionally context on each line.
+The layouts of ARC, HellaSwag, MMLU, MMLU-Pro, TruthfulQA, BoolQ, RACE and other datasets work too.`,
 		Args: runAndPoint,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			args, err := s.subject(cmd, args, &in.Model)

@@ -113,6 +113,7 @@ func (ln *Launcher) jobForWorkers(ctx context.Context, r resolve.RunRequest) (jo
 		return job, err
 	}
 	ln.Resolver.SayFitness(job)
+	ln.Resolver.SayTask(job.Task)
 	if _, err = ln.Resolver.SpaceOf(ctx, job); errors.As(err, new(*resolve.Undownloaded)) {
 		return job, nil
 	}

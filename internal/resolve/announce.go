@@ -2,10 +2,12 @@ package resolve
 
 import (
 	"context"
+	"os"
 	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/inputs"
+	"github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/ui"
@@ -31,6 +33,7 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 		rs.Say("method  %v", p.Searched.Plan)
 	}
 	rs.SayFitness(p.Job)
+	rs.SayTask(p.Job.Task)
 	on := CheckSizes(p.Job, ck, p.Searched.Space)
 	for _, remark := range on.Remarks {
 		rs.Say("%s", remark)
@@ -86,6 +89,20 @@ func (rs *Resolver) SayFitness(j jobs.Run) {
 		if j.Fitness == "" && slices.Contains(j.Objectives, name) {
 			rs.Say("note    the search goes by KL, and %s only picks among its results; --fitness %[1]s searches by it", name)
 		}
+	}
+}
+
+// SayTask prints the warnings about a file of questions. name may be empty.
+func (rs *Resolver) SayTask(name string) {
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() { // A pipe can be read only once.
+		return
+	}
+	data, err := os.ReadFile(name)
+	if err != nil { // Whoever needs the questions reports it.
+		return
+	}
+	for _, warning := range task.Warnings(name, data) {
+		rs.Say("warning %s", warning)
 	}
 }
 

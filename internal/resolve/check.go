@@ -72,6 +72,7 @@ func (cf CheckOptions) options() (o check.Options, err error) {
 // CheckFiles compares files with their original, which answers once for all of them. A file that
 // cannot be read or run fails, and the others are still checked.
 func (rs *Resolver) CheckFiles(ctx context.Context, paths []string, cf CheckOptions) (CheckReport, error) {
+	rs.SayTask(cf.Task)
 	r := CheckReport{Original: cf.Teacher, Passed: true}
 	o, err := cf.options()
 	if err != nil {

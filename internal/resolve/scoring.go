@@ -25,6 +25,7 @@ func (rs *Resolver) CompleteScoring(ctx context.Context, in *score.Input, shorte
 	if err := cmp.Or(CheckEvaluator(in.Evaluator), CheckScoring(*in)); err != nil {
 		return err
 	}
+	rs.SayTask(in.Task)
 	in.Bank = rs.FindBank(in.Bank)
 	for _, ref := range []*string{&in.Model, &in.Teacher} {
 		if _, *ref, err = rs.FetchModel(ctx, *ref); err != nil {

@@ -71,6 +71,7 @@ func (rs *Resolver) buildSubnets(ctx context.Context, r Request[jobs.Subnets]) (
 // CheckSubnets validates the job against its model and text by its first run, whose model does not
 // exist yet but has the same shape.
 func (rs *Resolver) CheckSubnets(ctx context.Context, p SubnetsPlan) error {
+	rs.SayTask(p.Job.Task)
 	for _, step := range p.Job.Plan(p.Folder) {
 		if step.Run != nil {
 			step.Run.Model, step.Run.Text = p.Job.Model, p.Job.Text

@@ -133,6 +133,7 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 		on.Note("note    %s", note)
 	}
 	pr.Resolver.SayTemplate(p.Job, ck)
+	pr.Resolver.SayTask(p.Job.Task)
 	pr.Resolver.SayImportance(p.Job, ck)
 	r := newDryRunReport(p, beside, cost, on, resolve.CheckDisks(p.Job.Bank, cost.Forecast.Disk, p.Folder, on.Files))
 	if pr.JSON {
