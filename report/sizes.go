@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"gonum.org/v1/plot"
 	"gonum.org/v1/plot/font"
@@ -45,7 +46,15 @@ func WriteSizes(w io.Writer, title string, sizes []Size) error {
 	}
 	// A long label on a logarithmic axis makes gonum/plot shrink the plot, so the title explains
 	// it.
-	p := newPlot(title+"\ndistance from the original: lower is better", "file size, "+unit, "KL")
+	p := newPlot("distance from the original: lower is better", "file size, "+unit, "KL")
+	face := font.DefaultCache.Lookup(p.Title.TextStyle.Font, p.Title.TextStyle.Font.Size).Face
+	lacksGlyph := func(r rune) bool {
+		glyph, err := face.GlyphIndex(nil, r)
+		return err != nil || glyph == 0
+	}
+	if !strings.ContainsFunc(title, lacksGlyph) { // A Chinese name, for one, would be drawn as boxes.
+		p.Title.Text = title + "\n" + p.Title.Text
+	}
 	p.X.Tick.Marker, p.Y.Tick.Marker = linearTicks{}, sparseLogTicks{}
 	var points struct {
 		plotter.XYs

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 
+	"golang.org/x/text/unicode/norm"
+
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/model/gguf"
@@ -77,8 +79,12 @@ func (p Pattern) File(model, size string) string {
 
 var (
 	// plainName matches a file name that needs no quoting in a shell, a URL or Markdown.
-	plainName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._+-]*$`)
-	unplain   = regexp.MustCompile(`[^A-Za-z0-9._+-]+`)
+	// Persian and Indic scripts need the zero-width joiners.
+	plainName = regexp.MustCompile(`^[\pL\pN][\pL\pM\pN\x{200c}\x{200d}._+-]*$`)
+	// nameWord matches a part of such a name. Marks count only after a letter, not after an emoji.
+	nameWord = regexp.MustCompile(`(?:\pL[\pM\x{200c}\x{200d}]*|[\pN._+-])+`)
+	nonASCII = regexp.MustCompile(`[^[:ascii:]]`)
+	unplain  = regexp.MustCompile(`[^A-Za-z0-9._+-]+`)
 	// typeSuffix matches the type at the end of the name of a GGUF file.
 	typeSuffix = regexp.MustCompile(`(?i)[-._](b?f16|fp16|fp?32|i?q\d(_[0-9a-z]+)+)$`)
 	// companionWord matches the words by which `llama-server -hf` tells other files from models, in
@@ -96,7 +102,8 @@ func ModelName(source string) string {
 	if name, ok := strings.CutSuffix(source, ".gguf"); ok {
 		source = typeSuffix.ReplaceAllString(name, "")
 	}
-	name := cmp.Or(strings.Trim(unplain.ReplaceAllString(source, "-"), "._+-"), "model")
+	words := nameWord.FindAllString(norm.NFC.String(source), -1) // macOS decomposes accents in file names.
+	name := cmp.Or(strings.Trim(strings.Join(words, "-"), "._+-"), "model")
 	return companionWord.ReplaceAllStringFunc(name, strings.ToUpper)
 }
 
@@ -104,7 +111,9 @@ func ModelName(source string) string {
 // that model: people have links to its files.
 func (m Manifest) NameFor(source string) string {
 	name := ModelName(source)
-	if name == ModelName(m.Base.Name) {
+	had := ModelName(m.Base.Name)
+	earlier := ModelName(nonASCII.ReplaceAllString(source, " ")) // Earlier versions kept only ASCII.
+	if had == name || had == earlier && m.Base.Ref == source {
 		return cmp.Or(m.Base.Name, name)
 	}
 	return name

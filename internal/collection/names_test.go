@@ -32,7 +32,8 @@ func TestPatternCheck(t *testing.T) {
 func TestModelName(t *testing.T) {
 	for source, want := range map[string]string{
 		"Qwen3-8B": "Qwen3-8B", "m-BF16.gguf": "m", "m.Q8_0.gguf": "m", "m-q4_k_m.gguf": "m", "m-f16-00001-of-00002.gguf": "m",
-		"m-fp16": "m-fp16", ".my model (new)": "my-model-new", "模型": "model",
+		"m-fp16": "m-fp16", ".my model (new)": "my-model-new", "模型": "模型",
+		"Mode\u0300le": "Modèle", "हिन्दी मॉडल": "हिन्दी-मॉडल", "Модель（7B）.gguf": "Модель-7B", "❤️": "model",
 		"m-mtp": "m-MTP", "m-mtp-imatrix-f16.gguf": "m-MTP-IMATRIX", "eagle3-m": "EAGLE3-m", "mtpx": "mtpx",
 	} {
 		if got := ModelName(source); got != want {
@@ -48,5 +49,12 @@ func TestCollectionsKeepTheirNames(t *testing.T) {
 		if m.Base.Name = m.NameFor("m-mtp"); m.Base.Name != c.want || m.SkippedFor() != c.skipped {
 			t.Errorf("%+v: %s, skipped for %q", c, m.Base.Name, m.SkippedFor())
 		}
+	}
+}
+
+func TestCollectionsKeepTheirASCIINames(t *testing.T) {
+	m := Manifest{Recipe: Recipe{Base: Base{Name: "7B", Ref: "模型-7B"}}}
+	if got := m.NameFor(m.Base.Ref); got != "7B" {
+		t.Errorf("got %q, want the published name 7B", got)
 	}
 }

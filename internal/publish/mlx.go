@@ -21,6 +21,7 @@ import (
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/start"
 	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -141,7 +142,7 @@ func (p *publication) publishMLX(ctx context.Context, folder string) error {
 	return p.nothingNew()
 }
 
-// mlxPath returns the folder of a size, whose name is also its repository's.
+// mlxPath returns the folder of a size, after which its repository is named.
 func (p *publication) mlxPath(size string) string {
 	return filepath.Join(p.c.Folder, p.c.Base.Name+"-MLX-"+size)
 }
@@ -221,7 +222,7 @@ func (p *publication) mlxDestinations(ctx context.Context) (all []*hub.Destinati
 	}
 	for _, size := range p.wanted {
 		p.c.Private = false // one repository says nothing of the next
-		to, err := p.openRepository(ctx, p.Upload+"/"+filepath.Base(p.mlxPath(size)))
+		to, err := p.openRepository(ctx, p.Upload+"/"+start.HubName(filepath.Base(p.mlxPath(size))))
 		if err != nil {
 			return nil, err
 		}

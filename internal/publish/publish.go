@@ -20,6 +20,7 @@ import (
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/start"
 	"github.com/paretopress/paretopress/internal/summary"
 	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/objective"
@@ -299,7 +300,7 @@ func (p *publication) print(r Result) error {
 	ui.Table(p.Stdout, []string{"FILE", ">SIZE", ">KL", ">SAME TOP", ""}, rows)
 	p.Printf("\nreadme  %s\n", filepath.Join(p.Out, collection.ReadmeFile))
 	if r.Upload == nil {
-		p.Printf("hub     nothing was uploaded; --upload %s does that\n", cmp.Or(r.Repo, "OWNER/"+r.Base.Name+"-GGUF"))
+		p.Printf("hub     nothing was uploaded; --upload %s does that\n", cmp.Or(r.Repo, "OWNER/"+start.HubName(r.Base.Name+"-GGUF")))
 	} else {
 		p.printUpload(r.Upload)
 	}

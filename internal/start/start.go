@@ -7,11 +7,9 @@
 package start
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -105,18 +103,6 @@ func (m Model) All(runtime, modelfile string) Lines {
 	}
 	l.Notes = append(l.Notes, m.StudioNotes()...)
 	return l
-}
-
-// maxOllamaName is the length of the longest name that Ollama takes for a model or a tag.
-const maxOllamaName = 80
-
-var notInOllamaName = regexp.MustCompile(`[^a-z0-9._-]+`)
-
-// OllamaName returns a name as Ollama takes it for a model or a tag. A long one keeps its end,
-// which has the size.
-func OllamaName(name string) string {
-	name = strings.TrimRight(notInOllamaName.ReplaceAllString(strings.ToLower(name), "-"), "._-")
-	return cmp.Or(strings.TrimLeft(name[max(0, len(name)-maxOllamaName):], "._-"), "model")
 }
 
 // Parameter is a setting of Ollama.

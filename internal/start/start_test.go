@@ -45,7 +45,14 @@ func TestAdapter(t *testing.T) {
 
 func TestOllamaName(t *testing.T) {
 	require.Equal(t, strings.Repeat("a", 76)+"-4gb", OllamaName(strings.Repeat("A", 100)+"-4GB"))
-	require.Equal(t, "model", OllamaName("模型"))
+	require.Regexp(t, `^model-[0-9a-f]{6}-4gb$`, OllamaName("模型-4GB"))
+	require.NotEqual(t, OllamaName("江河-4GB"), OllamaName("模型-4GB"))
+	require.Len(t, OllamaName("模型"+strings.Repeat("a", 100)), 80)
+}
+
+func TestHubName(t *testing.T) {
+	require.Equal(t, "Grosse-Modele-R-GGUF", HubName("Größe-Modèle-R+-GGUF"))
+	require.Equal(t, strings.Repeat("a", 91)+"-GGUF", HubName(strings.Repeat("a", 96)+"-GGUF"))
 }
 
 func TestModelfileKeepsAddedLines(t *testing.T) {
