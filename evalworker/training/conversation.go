@@ -1,7 +1,6 @@
 package training
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -16,7 +15,8 @@ type conversation []corpus.Message
 // example returns the tokens of a conversation. Only the assistant's messages count as predictions.
 func (c conversation) example(t *tokenizer.Tokenizer, template *corpus.ChatTemplate, eos int, reading corpus.Reading) (tokens []int32, counted []bool, err error) {
 	if template == nil {
-		return c.plain(t, eos)
+		tokens, counted = c.plain(t, eos)
+		return tokens, counted, nil
 	}
 	full, err := template.Render(c, false)
 	if err != nil {
@@ -109,20 +109,22 @@ func (c conversation) find(template *corpus.ChatTemplate, i int, text string) (s
 	return start, end, nil
 }
 
-// plain returns the tokens of a prompt and its completion, for models without a chat template.
-func (c conversation) plain(t *tokenizer.Tokenizer, eos int) ([]int32, []bool, error) {
-	if len(c) != 2 || c[0].Role != corpus.RoleUser || c[1].Role != corpus.RoleAssistant {
-		return nil, nil, fmt.Errorf("the model has no chat template: an example must be one prompt and one completion")
+// plain returns the tokens of a conversation for a model without a chat template. An answer follows
+// its prompt directly and ends with the end token. A blank line precedes any other later message.
+func (c conversation) plain(t *tokenizer.Tokenizer, eos int) (tokens []int32, counted []bool) {
+	for i, m := range c {
+		isAnswer := m.Role == corpus.RoleAssistant
+		if i > 0 && !isAnswer {
+			m.Content = "\n\n" + m.Content
+		}
+		ids := t.Encode([]byte(m.Content))
+		if isAnswer && eos >= 0 {
+			ids = append(ids, int32(eos))
+		}
+		tokens = append(tokens, ids...)
+		counted = append(counted, slices.Repeat([]bool{isAnswer}, len(ids))...)
 	}
-	tokens := t.Encode([]byte(c[0].Content))
-	counted := make([]bool, len(tokens))
-	for _, id := range t.Encode([]byte(c[1].Content)) {
-		tokens, counted = append(tokens, id), append(counted, true)
-	}
-	if eos >= 0 {
-		tokens, counted = append(tokens, int32(eos)), append(counted, true)
-	}
-	return tokens, counted, nil
+	return tokens, counted
 }
 
 // commonPrefix returns the length of the longest common prefix of a and b.

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -89,10 +91,13 @@ func instructionExamples(s corpus.Source, ck *model.Checkpoint, seqLen, limit in
 			return e, fail(errors.New("no message has the role assistant: there is nothing to learn"))
 		}
 		tokens, counted, err := conversation(r.Messages).example(tokenizer, template, vocabulary.EOS, s.Reading)
+		if err != nil && r.Messages[0].Role == corpus.RoleSystem && strings.HasPrefix(r.Place, jobs.GeneralText+":") {
+			continue // Some templates refuse system prompts, and users cannot edit the bundled text.
+		}
 		if err != nil {
 			return e, fail(err)
 		}
-		if template == nil && begin >= 0 && tokens[0] != begin {
+		if template == nil && begin >= 0 && len(tokens) > 0 && tokens[0] != begin {
 			tokens, counted = slices.Insert(tokens, 0, begin), slices.Insert(counted, 0, false)
 		}
 		e.add(tokens, counted, seqLen)
