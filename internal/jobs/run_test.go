@@ -211,3 +211,11 @@ func TestDecodeErrors(t *testing.T) {
 	require.ErrorContains(t, err, "and 2 more")
 	require.NotContains(t, err.Error(), "jobs.Run")
 }
+
+func TestSubnetsBlameTheText(t *testing.T) {
+	j := Subnets{Text: "answers.jsonl", Size: "1MB"}
+	j.SetNew(false)
+	if err := j.Validate(); err == nil || !strings.HasPrefix(err.Error(), "--text") {
+		t.Errorf("got %v, want an error about --text", err)
+	}
+}

@@ -186,8 +186,11 @@ func (j Training) Validate() error {
 		}
 	}
 	switch {
-	case j.Subnets != "" && (j.Config != "" || j.HasInstructions()):
-		return fault.Setting("subnets", "their training takes a dense model and a plain text")
+	case j.Subnets != "" && j.Config != "":
+		return fault.Setting("subnets", "their training takes a dense model; leave out --config")
+	case j.Subnets != "" && j.HasInstructions():
+		return fault.Setting("text", "subnetworks are trained on plain text, not on JSON lines such as prompts with answers; "+
+			"save the texts of %s as prose in a .txt file", filepath.Base(j.Text))
 	case j.Subnets == "" && j.Smallest != 0:
 		return fault.Setting("smallest", "it is a size among --subnets")
 	case j.Smallest != 0 && !(j.Smallest > 0 && j.Smallest < 1):
