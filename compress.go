@@ -4,16 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"time"
+	"strings"
 
 	"go.temporal.io/sdk/client"
-	"go.temporal.io/sdk/temporal"
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/resolve"
-	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -23,7 +20,8 @@ import (
 // All work is stored as it is done. The same call, or the command with --resume, goes on after ctx
 // was cancelled or the process was killed; a job that is done returns at once. A job that was Quick
 // goes on to a better file when it is given again without that. Without a client, a call waits for
-// another call, or a command, that works on the same run.
+// another call, or a command, that works on the same run. A call is refused while another job
+// writes to its [Options.Out]. Files are checked against their checksums before they are returned.
 //
 // With an error, the result still has the run's ID and Folder once its work has begun, and the
 // best files so far if there are any. Errors in the job match [ErrUsage]; see also [SettingOf].
@@ -34,9 +32,19 @@ func Compress(ctx context.Context, job Job, o Options) (_ Result, err error) {
 		return Result{}, err
 	}
 	defer rs.CloseModels()
-	p, err := plan(ctx, rs, job, o.Out)
+	p, sizes, err := plan(ctx, rs, job, o.Out)
 	if err != nil {
 		return Result{}, err
+	}
+	releaseOut, err := p.ClaimOut()
+	if err != nil {
+		return Result{}, err
+	}
+	defer releaseOut()
+	if !p.Exists { // Check a new run before it gets a directory.
+		if _, err := rs.Begin(ctx, &p); err != nil {
+			return Result{}, err
+		}
 	}
 	release, err := rs.Catalog.Enter(ctx, catalog.Run, p.Location, o.Client == nil, p.Write)
 	if err != nil {
@@ -49,26 +57,34 @@ func Compress(ctx context.Context, job Job, o Options) (_ Result, err error) {
 	}
 	done, err := rs.Begin(ctx, &p) // only now, since whoever had the run may have finished it
 	if err != nil {
-		return Result{}, err // its files may be damaged, and resultOf would copy them to Out
+		return Result{}, err
 	}
 	err = carryOut(ctx, rs, p, done, o.Client)
-	result, unread := resultOf(p)
+	result, unread := resultOf(p, sizes)
+	for _, note := range result.Notes {
+		rs.Say("note    %s", note)
+	}
 	return result, cmp.Or(err, unread)
 }
 
-// plan completes a job. It checks a new run, and says what that will take.
-func plan(ctx context.Context, rs *resolve.Resolver, job Job, out string) (p resolve.RunPlan, err error) {
+// plan completes a job. sizes maps each size, as the run names it, to the ways in which the job has
+// asked for it: two presets can have the same size.
+func plan(ctx context.Context, rs *resolve.Resolver, job Job, out string) (p resolve.RunPlan, sizes map[string][]string, err error) {
 	r, err := job.request(out)
-	if err == nil {
-		err = rs.CompleteSize(ctx, &r)
+	if err != nil {
+		return p, nil, err
 	}
-	if err == nil {
-		p, err = rs.PlanRun(ctx, r)
+	asked := strings.Split(r.Size, ",")
+	if err := rs.CompleteSize(ctx, &r); err != nil {
+		return p, nil, err
 	}
-	if err == nil && !p.Exists {
-		_, err = rs.Begin(ctx, &p)
+	sizes = map[string][]string{}
+	for i, size := range strings.Split(strings.ReplaceAll(r.Size, " ", ""), ",") {
+		sizes[size] = append(sizes[size], strings.TrimSpace(asked[i]))
 	}
-	return p, err
+	rs.Catalog.OnlyData = r.Out == ""
+	p, err = rs.PlanRun(ctx, r)
+	return p, sizes, err
 }
 
 // carryOut does what is left of a run, on the server of c unless that is nil.
@@ -88,7 +104,6 @@ func carryOut(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, done
 		if err = catalog.MarkStopped(p.Folder, ""); err == nil {
 			end, err = onServer(ctx, rs, p, c, work)
 		}
-		err = ui.OrInterrupted(ctx, err)
 	default:
 		end, err = inProcess(ctx, rs, p, w)
 	}
@@ -111,48 +126,4 @@ func inProcess(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, w *
 		return end, errors.Join(ctx.Err(), catalog.MarkStopped(p.Folder, catalog.StateInterrupted))
 	}
 	return end, errors.Join(err, catalog.MarkFailed(p.Folder, err))
-}
-
-// pollInterval is the time between two questions about the progress of a workflow.
-const pollInterval = 500 * time.Millisecond
-
-// onServer starts the workflow of a run or attaches to it, and works on it until it ends.
-func onServer(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, c client.Client, o evalworker.Options) (end payload.RunResult, err error) {
-	worker, err := evalworker.New(c, o)
-	if err == nil {
-		err = worker.Start()
-	}
-	if err != nil {
-		return end, err
-	}
-	defer func() { err = errors.Join(err, worker.Stop()) }()
-	if err := p.Start(ctx, c, p.Input()); err != nil {
-		return end, err
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- workflows.Await(ctx, c, p.ID) }()
-	for tick := time.Tick(pollInterval); ; {
-		select {
-		case err := <-ended:
-			if err == nil {
-				err = c.GetWorkflow(ctx, p.ID, "").Get(ctx, &end)
-			}
-			if temporal.IsCanceledError(err) {
-				return end, fmt.Errorf("%s was cancelled on the server: %w", p.ID, context.Canceled)
-			}
-			return end, workflows.Cause(err)
-		case <-tick:
-		}
-		status, _ := workflows.GetStatus(ctx, c, p.ID) // the next question may be answered
-		if status.Paused {
-			rs.Watch("paused", payload.Progress{})
-		} else if status.Phase == payload.PhaseSearch && status.Search != nil {
-			rs.Watch(payload.PhaseSearch, status.Search.Progress(status.Budget))
-		}
-		for _, a := range status.Pending {
-			if a.Running {
-				rs.Watch(a.Activity, a.Progress)
-			}
-		}
-	}
 }

@@ -54,7 +54,7 @@ func (j Job) request(out string) (r resolve.RunRequest, err error) {
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		typed = append(typed, resolve.Setting{Key: key, Value: settings[key]})
 	}
-	r = resolve.RunRequest{Size: size, Files: true, Quick: &j.Quick, Force: j.Force, NoCheck: j.NoCheck}
+	r = resolve.RunRequest{Size: size, Files: true, OwnOut: true, Quick: &j.Quick, Force: j.Force, NoCheck: j.NoCheck}
 	r.Request, err = resolve.NewRequest[jobs.Run](resolve.File{}, typed, nil)
 	r.Out, r.Resume = out, true
 	return r, err

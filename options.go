@@ -35,13 +35,15 @@ func init() {
 // the command.
 type Options struct {
 	// Out is the folder of the run, or a path that ends in .gguf for its file. By default the
-	// folder is in Data.
+	// folder is in Data. A call never writes to, or returns, the Out of another call.
 	Out string
 	// Data is the folder for runs, and for levels that later runs use again. By default it is the
 	// command's: PARETOPRESS_DATA, or ~/.local/share/paretopress.
 	Data string
 	// Client makes [Compress] a workflow on its Temporal server. This process works on it, and so
-	// may other workers that see the same folders.
+	// may other workers that see the same folders. The job has its own task queue, so that calls do
+	// not work on each other's jobs. If the server is lost for a minute, the call returns
+	// [ErrUnavailable].
 	Client client.Client
 	// Threads is the number of threads that compute; by default one for each CPU.
 	Threads int
@@ -57,7 +59,8 @@ type Options struct {
 
 // Progress says how far a step has come. The step "search" is the search as a whole, as the command
 // and the Temporal UI show it: in tokens of its budget or seconds of its time, with the best KL so
-// far in Note. The step "paused" is a workflow that somebody has paused.
+// far in Note. The step "paused" is a workflow that somebody has paused. The step "disconnected"
+// counts the seconds for which the Temporal server has not answered.
 type Progress struct {
 	Step        string // such as download, BuildLevels or Refine; steps may come again
 	Done, Total int64  // Total is 0 while it is not known

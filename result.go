@@ -2,10 +2,11 @@ package paretopress
 
 import (
 	"os"
+	"path/filepath"
 
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/results"
-	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/evalworker/writer"
 	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/report"
@@ -37,17 +38,24 @@ type Point struct {
 type File struct {
 	Point
 	Path  string
-	Size  string // as the job asked for it
+	Size  string // as the job asked for it, such as 4.5GB or Q4_K_M
 	Start string // command that serves it
 
 	Check  *report.Check  // whether it answers as the original does; nil: not checked
 	Timing *report.Timing // how fast llama.cpp has run it; nil: not timed
+
+	// SHA256 is the checksum of the file in hexadecimal. For a directory it is the checksum of what
+	// sha256sum prints for its files, sorted by name, without README.md and hidden files.
+	SHA256 string
+	// Trial says how llama.cpp ran a GGUF file when it was written. If llama.cpp did not run it,
+	// Trial.Skipped says why. Trial is nil for other formats.
+	Trial *writer.Trial
 }
 
 // resultOf reads the result of a run from its folder.
-func resultOf(p resolve.RunPlan) (Result, error) {
+func resultOf(p resolve.RunPlan, sizes map[string][]string) (Result, error) {
 	r := Result{ID: p.ID, Folder: p.Folder}
-	f, err := catalog.ReadResult(p.Folder)
+	f, err := p.Result()
 	if err != nil {
 		return r, err
 	}
@@ -56,6 +64,7 @@ func resultOf(p resolve.RunPlan) (Result, error) {
 	}
 	checks, _ := results.ReadChecks(p.Folder) // the files are there without them
 	timings, _ := results.ReadTimings(p.Folder)
+	r.Notes = p.Warnings(f)
 	for _, file := range f.Files {
 		m, err := f.Lookup(file.ID)
 		if err != nil {
@@ -68,10 +77,22 @@ func resultOf(p resolve.RunPlan) (Result, error) {
 		if !info.IsDir() { // which has its name and its card's keys beside the weights
 			m.Bytes = info.Size()
 		}
-		start := p.Starts(f, file).Server(p.Job.Deployable)
-		r.Files = append(r.Files, File{pointOf(m.Compressed), file.Path, file.Size, start, entry(checks, m.ID), entry(timings, m.ID)})
+		out := File{
+			Point: pointOf(m.Compressed), Path: file.Path, Size: file.Size,
+			Start: p.Starts(f, file).Server(p.Job.Deployable),
+			Check: entry(checks, m.ID), Timing: entry(timings, m.ID), Trial: p.Trial(file),
+		}
+		if out.SHA256, err = p.Checksum(file); err != nil {
+			return r, err
+		}
+		if asked := sizes[file.Size]; len(asked) > 0 {
+			out.Size, sizes[file.Size] = asked[0], asked[1:]
+		}
+		if t := out.Trial; t != nil && t.Skipped != "" && !t.Alarming() { // Warnings has the alarming ones.
+			r.Notes = append(r.Notes, filepath.Base(file.Path)+": runtime "+t.String())
+		}
+		r.Files = append(r.Files, out)
 	}
-	r.Notes = p.Warnings(f)
 	return r, nil
 }
 

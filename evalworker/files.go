@@ -30,6 +30,8 @@ type writtenFile struct {
 	Measured bool `json:"measured,omitempty"`
 	// Bytes is the size of a GGUF file; 0 for folders, and in runs of earlier versions.
 	Bytes int64 `json:"bytes,omitempty"`
+	// SHA256 has the checksums from sumModel. It is nil in runs of earlier versions.
+	SHA256 map[string]string `json:"sha256,omitempty"`
 	// Trial says how a GGUF file did in llama.cpp; nil in runs of earlier versions.
 	Trial *writer.Trial `json:"trial,omitempty"`
 }
@@ -55,7 +57,8 @@ func weightsOf(m front.Model) writtenFile {
 
 // holds reports whether a file has the weights of a model.
 func (f writtenFile) holds(m front.Model) bool {
-	return writtenFile{Levels: f.Levels, Delta: f.Delta, Refined: f.Refined} == weightsOf(m)
+	want := weightsOf(m)
+	return f.Levels == want.Levels && f.Delta == want.Delta && f.Refined == want.Refined
 }
 
 // WriteFiles writes the files that the reported front names into the run folder, unless they are
@@ -88,10 +91,9 @@ func (w *Workbench) WriteFiles(ctx context.Context, in payload.WriteFilesInput, 
 		want.Measured = m.HeldOut != nil
 		_, err = os.Stat(path)
 		has, known := written[f.Path]
-		want.Bytes, want.Trial = has.Bytes, has.Trial
 		switch {
 		case err != nil:
-		case known && (has == want || has.Measured && has.holds(m)), !known && !front.ListsFiles(): // earlier versions did not say from what they wrote
+		case known && has.holds(m) && (has.Measured || !want.Measured), !known && !front.ListsFiles(): // earlier versions did not say from what they wrote
 			out.Files = append(out.Files, file)
 			continue
 		// A run begins only where neither the file nor a card is, or where the same job wrote them
@@ -116,12 +118,18 @@ func (w *Workbench) WriteFiles(ctx context.Context, in payload.WriteFilesInput, 
 		if info, err := os.Stat(path); err == nil && !info.IsDir() {
 			want.Bytes = info.Size()
 		}
+		if want.SHA256, err = sumModel(in.Folder, f.Path, m.Delta != ""); err != nil {
+			return out, fmt.Errorf("evalworker: %w", err)
+		}
 		written[f.Path] = want
 		if err := durable.Write(filepath.Join(in.Folder, jobdir.Files), durable.EncodeJSON(written)); err != nil {
 			return out, fmt.Errorf("evalworker: %w", err)
 		}
 		file.New = true
 		out.Files = append(out.Files, file)
+	}
+	if Named(in.Folder) == "" {
+		return out, nil
 	}
 	paths, _ := CopyNamed(in.Folder, front) // the run goes on without the copies; its command says why at the end
 	for i, path := range paths {
@@ -141,15 +149,13 @@ func (w *Workbench) CheckFiles(ctx context.Context, in payload.CheckFilesInput, 
 // TrialOf returns how a file of a run, given by its name there, did in llama.cpp when it was
 // written; nil if the folder does not say.
 func TrialOf(folder, name string) *writer.Trial {
-	written, _ := writtenFiles(folder) // then it does not say
-	return written[name].Trial
+	return recordOf(folder, name).Trial
 }
 
 // Wrote reports whether a run has written a model of its front as one of its files. The front names
 // a better model before the file has it.
 func Wrote(folder string, f front.File, m front.Model) bool {
-	written, _ := writtenFiles(folder) // a damaged file says nothing
-	return written[f.Path].holds(m)
+	return recordOf(folder, f.Path).holds(m)
 }
 
 // WroteBefore reports whether the model at path, a file or a folder, has a card that says that a
@@ -178,17 +184,4 @@ func (w *Workbench) writeFile(ctx context.Context, job jobs.Run, in ExportInput,
 		return err
 	})
 	return trial, err
-}
-
-// ReplacedFiles returns the names of a run's files that no longer have the size they were written
-// with: somebody has cut them short or put others in their place.
-func ReplacedFiles(folder string) (names []string) {
-	written, _ := writtenFiles(folder) // a damaged file says nothing
-	for name, f := range written {
-		if info, err := os.Stat(filepath.Join(folder, name)); err == nil && f.Bytes > 0 && info.Size() != f.Bytes {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -14,6 +13,8 @@ import (
 	"github.com/paretopress/paretopress/evalworker/writer"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/outfile"
 )
 
 // SetNamed notes the absolute path that a user has named for the GGUF file of the run in a folder;
@@ -56,23 +57,54 @@ func CheckNamed(path string) error {
 // returns where the user finds each of f's files: at the named path or in the folder. A file that
 // the run has not written yet has its place in the folder.
 func CopyNamed(folder string, f front.Front) (paths []string, err error) {
+	return Deliver(folder, f, OwnedName(folder))
+}
+
+// OwnedName is like [Named], but returns "" if another job has claimed the path since.
+func OwnedName(folder string) string {
 	named := Named(folder)
+	if named == "" {
+		return ""
+	}
+	id, _ := jobs.ReadID(folder)   // A run without an id has claimed nothing.
+	job, _ := jobs.ReadRun(folder) // A run without a job has no files.
+	files := job.Files()
+	for _, file := range files {
+		if outfile.Lost(NamedPath(named, file.Size, len(files)), id) {
+			return ""
+		}
+	}
+	return named
+}
+
+// Deliver is like [CopyNamed] for the given path. If named is empty, the files stay in the run
+// directory. Each file is checked against its checksum: a damaged copy is replaced, and a damaged
+// original is an error.
+func Deliver(folder string, f front.Front, named string) (paths []string, err error) {
 	for _, file := range f.Files {
 		path := filepath.Join(folder, file.Path)
-		if _, err := os.Stat(path); err == nil && named != "" {
-			to := NamedPath(named, file.Size, len(f.Files))
-			if err := copyModel(path, to); err != nil {
-				return nil, fmt.Errorf("the run's file %s was not copied: %w", path, err)
+		if _, err := os.Stat(path); err != nil || named == "" {
+			if err := verify(folder, file.Path); err != nil {
+				return nil, err
 			}
-			path = to
+			paths = append(paths, path)
+			continue
 		}
-		paths = append(paths, path)
+		to := NamedPath(named, file.Size, len(f.Files))
+		err := copyModel(path, to, recordOf(folder, file.Path).SHA256)
+		if errors.Is(err, outfile.ErrMismatch) {
+			return nil, errDamaged(path)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("the run's file %s was not copied: %w", path, err)
+		}
+		paths = append(paths, to)
 	}
 	return paths, nil
 }
 
 // copyModel copies a GGUF file. Its card comes first, so that a crash leaves no file without one.
-func copyModel(from, to string) error {
+func copyModel(from, to string, sums map[string]string) error {
 	if err := errors.Join(CheckNamed(to), os.MkdirAll(filepath.Dir(to), 0o755)); err != nil {
 		return err
 	}
@@ -88,28 +120,9 @@ func copyModel(from, to string) error {
 			return err
 		}
 	}
-	if err := copyFile(old[1], now[1]); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	err = outfile.Copy(old[1], now[1], sums[filepath.Base(old[1])])
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return copyFile(from, to)
-}
-
-// copyFile copies a file with its time, unless the copy has its size and time already.
-func copyFile(from, to string) error {
-	f, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = f.Close() }() // it is only read
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	if has, err := os.Stat(to); err == nil && has.Size() == info.Size() && has.ModTime().Equal(info.ModTime()) {
-		return nil
-	}
-	if err := durable.WriteFrom(to, func(w io.Writer) error { _, err := io.Copy(w, f); return err }); err != nil {
-		return err
-	}
-	return os.Chtimes(to, info.ModTime(), info.ModTime())
+	return outfile.Copy(from, to, sums[filepath.Base(from)])
 }

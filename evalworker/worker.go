@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"go.temporal.io/sdk/client"
@@ -32,6 +33,9 @@ type Worker struct {
 	leave      func() // withdraws its announcement; nil: there is none
 	running    context.Context
 	end        context.CancelFunc
+
+	local     client.Client  // If set, the worker also polls the job queues of this server.
+	discovery sync.WaitGroup // goroutines that start and stop those pollers
 }
 
 // queue is a queue of activities that a worker polls.
@@ -68,6 +72,7 @@ func NewRemote(c client.Client, o Options, r *remote.Config, home string, comput
 // AlsoLocal lets a worker from [NewRemote] also work on runs without a store, whose folders must be
 // under the same paths here. It must be called before Start.
 func (w *Worker) AlsoLocal(c client.Client) {
+	w.local = c
 	w.queues = append(w.queues, queue{c, workflows.EvalQueue, w.bench.host.Options.Slots, false})
 }
 
@@ -112,7 +117,7 @@ func (w *Worker) Start() error {
 		all = append(all, workflows.NewKeyedWorker(w.client, key))
 	}
 	for _, key := range append([]string{""}, w.keys...) {
-		for _, q := range w.allQueues() {
+		for _, q := range w.withNeeds(w.queues) {
 			var gate func(context.Context) error
 			if q.shared && service != nil {
 				gate = service.gate
@@ -129,15 +134,18 @@ func (w *Worker) Start() error {
 		}
 		w.polling = append(w.polling, one)
 	}
+	if w.local != nil {
+		w.discovery.Go(func() { w.serveJobQueues(w.local) })
+	}
 	return nil
 }
 
-// allQueues returns the worker's queues and their variants for jobs that need one of its commands or
-// optimisers.
-func (w *Worker) allQueues() []queue {
-	all := slices.Clone(w.queues)
+// withNeeds returns the queues and their variants for jobs that need one of the worker's commands
+// or optimisers.
+func (w *Worker) withNeeds(queues []queue) []queue {
+	all := slices.Clone(queues)
 	for _, need := range append(search.Registered(), slices.Sorted(maps.Keys(w.bench.host.Options.Commands))...) {
-		for _, q := range w.queues {
+		for _, q := range queues {
 			if q.name != workflows.IntakeQueue {
 				q.name = workflows.Needing(q.name, need)
 				all = append(all, q)
@@ -183,6 +191,7 @@ func (w *Worker) stopPolling() {
 		w.leave()
 	}
 	w.activities.Stop()
+	w.discovery.Wait()
 	for _, one := range slices.Backward(w.polling) {
 		one.Stop()
 	}

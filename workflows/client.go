@@ -36,6 +36,9 @@ func startRun(ctx context.Context, c client.Client, in payload.RunInput, anew bo
 	o := startOptions(in.ID, in.Model, in.Attributes, in.Tuning)
 	o.StaticSummary = fmt.Sprintf("%s %s %s", in.Model, in.Space, in.Target)
 	o.Memo = memoOf(in)
+	if in.Tuning.Queue != "" {
+		o.Memo["queue"] = in.Tuning.Queue
+	}
 	run, err := begin(ctx, c, o, WorkflowCompress, in, anew)
 	if err != nil {
 		return nil, fmt.Errorf("workflows: start run %s: %w", in.ID, err)

@@ -173,6 +173,9 @@ func (p *pipeline) bank(ctx workflow.Context) error {
 		return nil
 	}
 	p.status.BankID = BankWorkflowID(prepared.BankID)
+	if p.in.Tuning.Queue != "" { // Other runs must not wait for a queue that may have no worker.
+		p.status.BankID += "/" + p.in.ID
+	}
 	p.status.BankRanges = len(prepared.Ranges)
 	if err := p.enter(ctx, payload.PhaseBank); err != nil {
 		return err

@@ -53,7 +53,7 @@ type Job struct {
 	Ended    time.Time // zero while it runs
 	Status   enumspb.WorkflowExecutionStatus
 	// Run has what the job was started with, as far as its memo says and can be decrypted: folder,
-	// store, model, space, target, budget, quick, and of its tuning the key and the team.
+	// store, model, space, target, budget, quick, and of its tuning the key, the team and the queue.
 	Run payload.RunInput
 }
 
@@ -110,7 +110,8 @@ func jobOf(e *workflowpb.WorkflowExecutionInfo) Job {
 	in := &j.Run
 	in.ID, in.Tuning.Key = j.ID, KeyOf(e.GetTaskQueue())
 	for name, into := range map[string]any{"folder": &in.Folder, "store": &in.Store, "model": &in.Model, "space": &in.Space, "target": &in.Target,
-		"method": &in.Method, "budget": &in.Budget, "quick": &in.Quick, "team": &in.Tuning.Team, "weight": &in.Tuning.Weight} {
+		"method": &in.Method, "budget": &in.Budget, "quick": &in.Quick, "team": &in.Tuning.Team, "weight": &in.Tuning.Weight,
+		"queue": &in.Tuning.Queue} {
 		// Other kinds of jobs and earlier versions have fewer fields.
 		_ = converter.GetDefaultDataConverter().FromPayload(e.GetMemo().GetFields()[name], into)
 	}

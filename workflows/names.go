@@ -1,6 +1,8 @@
 package workflows
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"strings"
 
 	"go.temporal.io/sdk/temporal"
@@ -12,6 +14,14 @@ const (
 	EvalQueue     = "pp-eval-cpu" // activities, evaluated on CPUs
 	IntakeQueue   = "pp-intake"   // ActivityIntake, for all workers that stay and have a store
 )
+
+// JobQueue returns the task queue of the one run in a directory, given by its absolute path. A
+// process that polls only this queue works on no other job. Workers of [EvalQueue] find such queues
+// through [Jobs] and poll them too.
+func JobQueue(folder string) string {
+	sum := sha256.Sum256([]byte(folder))
+	return fmt.Sprintf("%s/job/%x", EvalQueue, sum[:6])
+}
 
 // HomeQueue returns the queue for the steps of runs whose folders are on a machine that others
 // reach through a store only. home identifies that machine's data folder.

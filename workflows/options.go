@@ -1,6 +1,7 @@
 package workflows
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 func activity(ctx workflow.Context, t payload.Tuning, name, summary string, attempts int) workflow.Context {
 	t = t.WithDefaults()
 	return workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
-		TaskQueue:           Keyed(Needing(queue(t.Queues, name), needOf(t.Needs, name)), t.Key),
+		TaskQueue:           Keyed(Needing(queue(t, name), needOf(t.Needs, name)), t.Key),
 		StartToCloseTimeout: t.Timeout,
 		HeartbeatTimeout:    t.Heartbeat,
 		WaitForCancellation: true,
@@ -44,16 +45,16 @@ func InPool(name string) bool {
 }
 
 // queue returns the task queue of an activity.
-func queue(q payload.Queues, name string) string {
+func queue(t payload.Tuning, name string) string {
 	switch {
 	case name == ActivityIntake:
 		return IntakeQueue
-	case q == payload.Queues{}:
-		return EvalQueue
+	case !t.Elsewhere():
+		return cmp.Or(t.Queue, EvalQueue)
 	case InPool(name):
-		return q.Pool
+		return t.Queues.Pool
 	}
-	return q.Home
+	return t.Queues.Home
 }
 
 // needOf returns what a worker must have for an activity, or an empty string.

@@ -18,6 +18,14 @@ import (
 type Catalog struct {
 	*ui.Console
 	Data string // for the server's database, banks and runs; empty: the user has none
+	// OnlyData keeps a job from being continued in a directory outside Data. In a service, such a
+	// directory belongs to the caller that named it.
+	OnlyData bool
+}
+
+// MayReuse reports whether a request that names no directory may continue the job in folder.
+func (cat *Catalog) MayReuse(folder string) bool {
+	return !cat.OnlyData || filepath.Dir(folder) == cat.RunsDir()
 }
 
 // Exists reports whether there is anything at a path.

@@ -97,6 +97,9 @@ func (cat *Catalog) Known(name string, key []byte) (id, folder string, err error
 		if err != nil || folder == "" {
 			return id, folder, err
 		}
+		if !cat.MayReuse(folder) {
+			continue
+		}
 		if has, err := RunKey(folder); err != nil || string(has) == string(key) { // err: it is no run
 			return id, folder, nil
 		}

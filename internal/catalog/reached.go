@@ -94,7 +94,8 @@ func reachedIn(f front.Front, err error) Reached {
 // HasFirstFiles reports whether a run that has not ended has all its files, as good as they are so
 // far.
 func HasFirstFiles(folder string) bool {
-	f, err := ReadResult(folder)
+	f, err := front.Read(folder)
+	Absolute(&f, folder)
 	return err == nil && f.Partial && len(f.Files) > 0 && !slices.ContainsFunc(f.Files, func(file front.File) bool { return !Exists(file.Path) })
 }
 

@@ -44,13 +44,13 @@ func Folded(folder string) bool {
 }
 
 // ReadResult reads the front of a run, with absolute paths, and its files where the user finds
-// them.
-func ReadResult(folder string) (front.Front, error) {
+// them: see [evalworker.Deliver].
+func ReadResult(folder, named string) (front.Front, error) {
 	f, err := front.Read(folder)
 	if err != nil {
 		return f, err
 	}
-	paths, err := evalworker.CopyNamed(folder, f)
+	paths, err := evalworker.Deliver(folder, f, named)
 	Absolute(&f, folder)
 	for i, path := range paths {
 		f.Files[i].Path = path

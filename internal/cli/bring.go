@@ -60,7 +60,7 @@ func (s *session) bringRun(cmd *cobra.Command, args []string) error {
 	args[0] = folder
 	if file, ok := s.writtenFile(cmd, args); ok {
 		_, err = s.launcher.Bring(ctx, journal, false, func(name string) bool { return slices.Contains(file.Names(), name) })
-		if path := filepath.Join(folder, file.Path); err != nil || catalog.Exists(path) {
+		if path := filepath.Join(folder, file.Path); err != nil || catalog.Exists(path) && evalworker.VerifyFiles(folder) == nil {
 			s.launcher.Brought.File = path
 			return err
 		}

@@ -13,9 +13,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/interceptor"
 	"go.temporal.io/sdk/log"
 
 	"github.com/paretopress/paretopress"
+	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/devserver"
 	"github.com/paretopress/paretopress/internal/jobdir"
@@ -205,4 +207,52 @@ func TestLibraryObeysCommands(t *testing.T) {
 	require.ErrorContains(t, err, "cancelled on the server")
 	require.Equal(t, res.ID, shown["id"])
 	require.Equal(t, "paused", shown["state"])
+
+	t.Run("a call works only on its own job", func(t *testing.T) { testOwnJobOnly(t, c) }) // A server is slow to start.
+}
+
+// testOwnJobOnly abandons a job, and runs the same job in another data directory. The first one
+// must stand still until an ordinary worker comes.
+func testOwnJobOnly(t *testing.T, c client.Client) {
+	model, text := modeltest.Chat(t)
+	job := paretopress.Job{Model: model, Text: text, Size: "36kB", Quick: true, Settings: map[string]string{"seq-len": "64", "types": "q4_0,q8_0"}}
+	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer stop()
+	brief, cancel := context.WithCancel(ctx)
+	defer cancel()
+	cancelling, err := client.NewClientFromExisting(c, client.Options{
+		Namespace: devserver.DefaultNamespace, Interceptors: []interceptor.ClientInterceptor{&afterStart{do: cancel}},
+	})
+	require.NoError(t, err)
+	defer cancelling.Close()
+	left, err := paretopress.Compress(brief, job, paretopress.Options{Data: t.TempDir(), Client: cancelling})
+	require.ErrorIs(t, err, context.Canceled)
+
+	own, err := paretopress.Compress(ctx, job, paretopress.Options{Data: t.TempDir(), Client: c})
+	require.NoError(t, err)
+	require.FileExists(t, own.Files[0].Path)
+	require.NoFileExists(t, filepath.Join(left.Folder, jobdir.First))
+
+	worker, err := evalworker.New(c, evalworker.Options{})
+	require.NoError(t, err)
+	require.NoError(t, worker.Start())
+	defer func() { require.NoError(t, worker.Stop()) }()
+	require.NoError(t, workflows.Await(ctx, c, left.ID))
+}
+
+// afterStart calls a function as soon as its client has started a workflow.
+type afterStart struct {
+	interceptor.ClientInterceptorBase
+	interceptor.ClientOutboundInterceptorBase
+	do func()
+}
+
+func (a *afterStart) InterceptClient(next interceptor.ClientOutboundInterceptor) interceptor.ClientOutboundInterceptor {
+	a.Next = next
+	return a
+}
+
+func (a *afterStart) ExecuteWorkflow(ctx context.Context, in *interceptor.ClientExecuteWorkflowInput) (client.WorkflowRun, error) {
+	defer a.do()
+	return a.Next.ExecuteWorkflow(ctx, in)
 }

@@ -42,6 +42,11 @@ func (ln *Launcher) CarryOut(ctx context.Context, p resolve.RunPlan, o Order, en
 		if err := catalog.Claimed(p.Folder); err != nil {
 			return err
 		}
+		release, err := p.ClaimOut()
+		if err != nil {
+			return err
+		}
+		defer release()
 		if err := errors.Join(p.Update(), ln.CatchUp(ctx, p.Folder)); err != nil {
 			return err
 		}
@@ -53,6 +58,13 @@ func (ln *Launcher) CarryOut(ctx context.Context, p resolve.RunPlan, o Order, en
 	}
 	if o.Detach && p.Job.BringsCommand() {
 		return noCommands(p.Job)
+	}
+	if !p.Exists { // A new run that was refused above must not take the path from an older one.
+		release, err := p.ClaimOut()
+		if err != nil {
+			return err
+		}
+		defer release()
 	}
 	ln.Resolver.Commands = p.Job.OwnCommand()
 	if !o.KeepModels {
@@ -87,7 +99,13 @@ func (ln *Launcher) CarryOut(ctx context.Context, p resolve.RunPlan, o Order, en
 
 // sayFiles names the files that a run leaves which has not ended.
 func (ln *Launcher) sayFiles(p resolve.RunPlan) {
-	result, _ := catalog.ReadResult(p.Folder) // without a front there is no file either
+	result, err := p.Result()
+	if err != nil {
+		result, err = catalog.ReadResult(p.Folder, "") // Perhaps only the copy has failed.
+	}
+	if err != nil { // There is no intact file yet.
+		return
+	}
 	for _, f := range result.Files {
 		if catalog.Exists(f.Path) {
 			ln.Say("the best file of %s so far is %s", f.Size, f.Path)

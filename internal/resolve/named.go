@@ -12,6 +12,7 @@ import (
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/outfile"
 )
 
 // takeNamed turns an --out that names a GGUF file into r.named: the run then lives in the data
@@ -61,6 +62,32 @@ func checkNamed(named string, job jobs.Run) error {
 	return nil
 }
 
+// ClaimOut keeps other jobs from the paths of the run's GGUF files until release is called. It
+// returns a usage error if another job is writing one of them.
+func (p RunPlan) ClaimOut() (release func(), err error) {
+	var claims []func()
+	release = func() {
+		for _, end := range claims {
+			end()
+		}
+	}
+	if p.named == "" {
+		return release, nil
+	}
+	for _, path := range namedPaths(p.named, p.Job) {
+		end, err := outfile.Claim(path, p.ID, p.Folder)
+		switch {
+		case err == nil:
+			claims = append(claims, end)
+		case !p.requested && !errors.Is(err, outfile.ErrTaken): // The disk may be back before the run ends.
+		default:
+			release()
+			return nil, fault.BadSetting("out", "%w", err)
+		}
+	}
+	return release, nil
+}
+
 // Write writes the job of a new run into its folder.
 func (p RunPlan) Write() error {
 	return errors.Join(p.Job.Write(p.Folder), p.takeName())
@@ -69,7 +96,7 @@ func (p RunPlan) Write() error {
 // Update notes in the folder of a run that has begun where its models are now, the time for its
 // command and the path for its GGUF file. A run that is resumed without one keeps its own.
 func (p RunPlan) Update() error {
-	if err := cmp.Or(p.noteModels(), p.Job.NoteFitnessLimit(p.Folder)); err != nil || p.named == "" && p.Resume {
+	if err := cmp.Or(p.noteModels(), p.Job.NoteFitnessLimit(p.Folder)); err != nil || !p.requested {
 		return err
 	}
 	return p.takeName()

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -33,13 +32,14 @@ type Plan[J Job] struct {
 // force.
 type RunPlan struct {
 	Plan[jobs.Run]
-	Searched inputs.Searched // of a new run, once it has been checked
-	Resume   bool            // it goes on where it stood
-	Quick    bool            // it ends with its first answer
-	Force    bool            // as in its request, and so are the next two
-	Check    bool
-	named    string
-	replaces []string // folders of the runs that have written to that path so far
+	Searched  inputs.Searched // of a new run, once it has been checked
+	Resume    bool            // it goes on where it stood
+	Quick     bool            // it ends with its first answer
+	Force     bool            // as in its request, and so are the next two
+	Check     bool
+	named     string
+	requested bool     // the request has decided named, which otherwise comes from the run directory
+	replaces  []string // folders of the runs that have written to that path so far
 
 	Relimited bool // the budget or the time is not the one that the run had
 	moved     bool // its models are at other places than its folder says
@@ -89,6 +89,10 @@ func (rs *Resolver) PlanRun(ctx context.Context, r RunRequest) (p RunPlan, err e
 	}
 	p.Force, p.Check, p.named = r.Force, !r.NoCheck, r.named
 	p.replaces = rs.replacedBy(p)
+	p.requested = r.named != "" || !p.Resume || r.OwnOut
+	if !p.requested {
+		p.named = evalworker.OwnedName(p.Folder)
+	}
 	if p.Quick = r.IsQuick(); p.Resume && r.Quick == nil && !p.Relimited {
 		p.Quick = catalog.BegunQuick(p.Folder)
 	}
@@ -199,8 +203,8 @@ func checkFiles(folder string, job jobs.Run) error {
 func (rs *Resolver) Begin(ctx context.Context, p *RunPlan) (done bool, err error) {
 	rs.before = nil
 	if p.Exists {
-		if names := evalworker.ReplacedFiles(p.Folder); len(names) > 0 {
-			return false, fmt.Errorf("%s is not the file that the run wrote: move it away, and the same command writes it again", filepath.Join(p.Folder, names[0]))
+		if err := evalworker.VerifyFiles(p.Folder); err != nil {
+			return false, err
 		}
 		switch at, err := catalog.ReachedBy(p.Folder); {
 		case err != nil:

@@ -79,6 +79,7 @@ type RunRequest struct {
 	Force   bool    // a model is compressed even if it fits uncompressed
 	NoCheck bool    // its files are not checked at its end, and timed only for a device
 	Away    bool    // workers that share only a store get the job, so this machine needs no weights
+	OwnOut  bool    // a resumed run does not inherit the GGUF path that an earlier request named
 	named   string  // path for the GGUF file, if out was one; out is then empty or the run's folder
 }
 

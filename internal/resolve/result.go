@@ -13,6 +13,14 @@ import (
 	"github.com/paretopress/paretopress/space"
 )
 
+// Result returns the run's front, with its files verified and at the paths that this plan asks for.
+func (p RunPlan) Result() (front.Front, error) {
+	if !p.requested {
+		return catalog.ReadResult(p.Folder, evalworker.OwnedName(p.Folder))
+	}
+	return catalog.ReadResult(p.Folder, p.named)
+}
+
 // Warnings returns the notes of a run, and what has gone wrong when llama.cpp ran its files.
 func (p RunPlan) Warnings(f front.Front) []string {
 	notes := p.Notes()
@@ -26,12 +34,22 @@ func (p RunPlan) Warnings(f front.Front) []string {
 
 // Trial returns how a file of the run did in llama.cpp when it was written, or nil.
 func (p RunPlan) Trial(file front.File) *writer.Trial {
-	for _, f := range p.Job.Files() { // file may have the path of a copy
-		if f.Size == file.Size {
-			return evalworker.TrialOf(p.Folder, f.Name)
+	return evalworker.TrialOf(p.Folder, p.nameOf(file))
+}
+
+// Checksum returns the [evalworker.Checksum] of a file of the run.
+func (p RunPlan) Checksum(file front.File) (string, error) {
+	return evalworker.Checksum(p.Folder, p.nameOf(file))
+}
+
+// nameOf returns the name in the run directory of a file, whose path may be that of a copy.
+func (p RunPlan) nameOf(file front.File) string {
+	for _, f := range p.Job.Files() {
+		if f.Size == file.Size && filepath.Dir(file.Path) != p.Folder {
+			return f.Name
 		}
 	}
-	return nil
+	return filepath.Base(file.Path)
 }
 
 // Notes returns what a user must know of all files of the run.

@@ -55,7 +55,7 @@ func (rs *Resolver) findAlike(ctx context.Context, job jobs.Run) (string, error)
 	}
 	for _, folder := range folders {
 		old, err := jobs.ReadRun(folder)
-		if err != nil {
+		if err != nil || !rs.Catalog.MayReuse(folder) {
 			continue
 		}
 		like := old.Named(folder)

@@ -54,7 +54,7 @@ func FurtherSearch(job jobs.Run, front front.Front) (flags string, ok bool) {
 
 // PrintResult prints the front of a finished run and suggests commands. b may be nil.
 func (pr *Printer) PrintResult(p resolve.RunPlan, b *launch.Backend, took time.Duration) error {
-	front, err := catalog.ReadResult(p.Folder)
+	front, err := p.Result()
 	if err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (pr *Printer) printNext(p resolve.RunPlan, front front.Front) {
 // QuickResult prints the first files of a run that has not searched yet. It reports whether there
 // are any.
 func (pr *Printer) QuickResult(p resolve.RunPlan) bool {
-	front, err := catalog.ReadResult(p.Folder)
+	front, err := p.Result()
 	if err != nil || !catalog.HasFirstFiles(p.Folder) {
 		return false
 	}

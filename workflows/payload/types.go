@@ -61,6 +61,9 @@ type Tuning struct {
 	// proportion to its Weight [1], however many jobs it has.
 	Team   string  `json:"team,omitempty"`
 	Weight float32 `json:"weight,omitempty"`
+	// Queue is the run's own task queue: see workflows.JobQueue. If it is empty, the run uses the
+	// shared queue. It is ignored if Queues is set.
+	Queue string `json:"queue,omitempty"`
 }
 
 // Needs names what only some workers have. The steps that need it go to queues that only they poll.
