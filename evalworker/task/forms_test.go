@@ -19,7 +19,7 @@ func TestOtherForms(t *testing.T) {
 			`{"question":"Wet?","mc1_targets":{"no":0,"yes":1}}`,
 			`{"question":"Wet?","choices":{"A":"no","B":"yes","C":null},"answer":"(b)"}`,
 			`{"question":"Wet?","options":{"A":"no","B":"yes"},"answer":"yes","answer_idx":"B"}`,
-			`{"question":"Wet?","A":"no","B":"yes","answer":"B"}`,
+			`{"question":"Wet?","A":"no","B":"yes","C":NaN,"answer":"B"}`,
 			`{"Question":"Wet?","Option 1":"no","Option 2":"yes","Correct Answer":2}`,
 			`{"question":"Wet?","opa":"no","opb":"yes","cop":1}`,
 			`{"question":"Wet?","options":["A)no","B)yes"],"correct":"B"}`,
@@ -27,7 +27,7 @@ func TestOtherForms(t *testing.T) {
 			`{"query":"Wet?","choices":["no","yes"],"gold":[1]}`,
 			`{"prompt":"Wet?","answers":[{"text":"no"},{"text":"yes","is_correct":true}]}`,
 			"{\n \"examples\": [{\"input\":\"Wet?\",\"target_scores\":{\"no\":0.0,\"yes\":1.0}}]\n}",
-			"question;A;B;answer\r\nWet?;no;yes;B\r\n;;;\r\n",
+			"question;A;B;answer\r\nWet?;no;yes;B\r\n;;;\r\n  \r\n",
 		},
 		"Question: It rains. Wet?\nAnswer:": {
 			`{"context":"It rains.","question":"Wet?","choices":["no","yes"],"answer":1}`,

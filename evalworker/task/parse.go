@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -94,6 +95,7 @@ func readRecords(name string, data []byte) (all []*record, err error) {
 		return readTable(name, table, header)
 	}
 	data = plaintext.Blank(data, plaintext.Fence, "//", "#")
+	data = nanAsNull(data)
 	d := json.NewDecoder(bytes.NewReader(data))
 	for line := 1; ; {
 		rest := data[d.InputOffset():]
@@ -117,10 +119,25 @@ func readRecords(name string, data []byte) (all []*record, err error) {
 	}
 }
 
+var stringOrNaN = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|NaN`)
+
+// nanAsNull replaces the NaN that Python writes for an empty cell of a data frame.
+func nanAsNull(data []byte) []byte {
+	if !bytes.Contains(data, []byte("NaN")) {
+		return data
+	}
+	return stringOrNaN.ReplaceAllFunc(data, func(match []byte) []byte {
+		if match[0] == '"' {
+			return match
+		}
+		return []byte("null")
+	})
+}
+
 // syntaxError describes the error in the JSON value at the start of rest, which is on a given line.
 func syntaxError(name string, line int, rest []byte, err error) error {
 	if !bytes.HasPrefix(rest, []byte("[")) {
-		return fmt.Errorf("%s:%d: no JSON, and no table with a column question: %w", name, line, err)
+		return fmt.Errorf("%s:%d: no JSON, and no table whose first line names a column question: %w", name, line, err)
 	}
 	if at, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(rest, new(any))); ok {
 		line += plaintext.Line(rest, int(at.Offset)-1) - 1
@@ -197,6 +214,9 @@ func readTable(name string, table *csv.Reader, header []string) (all []*record, 
 		row, err := table.Read()
 		if errors.Is(err, io.EOF) {
 			return all, nil
+		}
+		if errors.Is(err, csv.ErrFieldCount) && strings.TrimSpace(strings.Join(row, "")) == "" {
+			continue
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
