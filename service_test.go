@@ -115,7 +115,7 @@ func TestGeneralTextSuitsEveryModel(t *testing.T) {
 	template := `{% for m in messages %}{{ raise_exception('no system role') if m.role == 'system' else m.content }}{% endfor %}`
 	require.NoError(t, os.WriteFile(filepath.Join(strict, "chat_template.jinja"), []byte(template), 0o644))
 	for _, model := range []string{modeltest.Folder(t), strict} {
-		score, err := paretopress.Evaluate(t.Context(), paretopress.Evaluation{Model: model, Text: "general"}, paretopress.Options{})
+		score, err := paretopress.Evaluate(t.Context(), paretopress.Evaluation{Model: model, Text: "general", Windows: 32}, paretopress.Options{})
 		require.NoError(t, err)
 		require.Positive(t, score.Tokens)
 	}

@@ -40,7 +40,7 @@ func records(s corpus.Source) (all []corpus.Record, err error) {
 // model's chat template, cut to seqLen tokens, and only the answers count. limit, if not 0, is
 // their maximum number. Instructions without an answer within seqLen tokens are left out.
 func ReadAnswers(s corpus.Source, ck *model.Checkpoint, seqLen, limit int) (corpus.Windows, error) {
-	e, err := instructionExamples(s, ck, seqLen, limit)
+	e, err := readExamples(s, ck, seqLen, limit, true)
 	w := corpus.Windows{Tokens: e.tokens, Counted: e.counted}
 	for i := range e.tokens {
 		w.Numbers = append(w.Numbers, i)
@@ -53,6 +53,12 @@ func ReadAnswers(s corpus.Source, ck *model.Checkpoint, seqLen, limit int) (corp
 // example is the prompt followed by the completion. limit, if not 0, is the maximum number of
 // examples.
 func instructionExamples(s corpus.Source, ck *model.Checkpoint, seqLen, limit int) (examples, error) {
+	return readExamples(s, ck, seqLen, limit, false)
+}
+
+// readExamples is instructionExamples, but with joinTurns a model without a chat template takes any
+// conversation. That will do for scoring; training would teach a format that no runtime uses.
+func readExamples(s corpus.Source, ck *model.Checkpoint, seqLen, limit int, joinTurns bool) (examples, error) {
 	var e examples
 	tokenizer, err := ck.Tokenizer()
 	if err != nil {
@@ -90,9 +96,14 @@ func instructionExamples(s corpus.Source, ck *model.Checkpoint, seqLen, limit in
 		if !slices.ContainsFunc(r.Messages, func(m corpus.Message) bool { return m.Role == corpus.RoleAssistant }) {
 			return e, fail(errors.New("no message has the role assistant: there is nothing to learn"))
 		}
+		isPair := len(r.Messages) == 2 && r.Messages[0].Role == corpus.RoleUser
+		bundled := strings.HasPrefix(r.Place, jobs.GeneralText+":") // Users cannot edit that text.
+		if template == nil && !isPair && !joinTurns && !bundled {
+			return e, fail(errors.New("the model has no chat template: an example must be one prompt and one completion"))
+		}
 		tokens, counted, err := conversation(r.Messages).example(tokenizer, template, vocabulary.EOS, s.Reading)
-		if err != nil && r.Messages[0].Role == corpus.RoleSystem && strings.HasPrefix(r.Place, jobs.GeneralText+":") {
-			continue // Some templates refuse system prompts, and users cannot edit the bundled text.
+		if err != nil && r.Messages[0].Role == corpus.RoleSystem && bundled {
+			continue // Some templates refuse system prompts.
 		}
 		if err != nil {
 			return e, fail(err)
