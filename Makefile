@@ -159,7 +159,7 @@ vulkan: ## scores by llama.cpp on Mesa's software driver for Vulkan, beside the 
 		apt-get download mesa-vulkan-drivers libvulkan1 && for d in *.deb; do dpkg -x $$d .; done
 	sed -i 's|"library_path": *"[^"]*/|"library_path": "$(VULKAN)/usr/lib/x86_64-linux-gnu/|' $(VULKAN)/usr/share/vulkan/icd.d/lvp_icd.x86_64.json
 	LD_LIBRARY_PATH=$(VULKAN)/usr/lib/x86_64-linux-gnu VK_ICD_FILENAMES=$(VULKAN)/usr/share/vulkan/icd.d/lvp_icd.x86_64.json GGML_VK_VISIBLE_DEVICES=0 \
-		PARETOPRESS_LLAMA=$(VULKAN)/package/bins/linux-x64-vulkan $(GO) test ./evalworker/evaluator/llama -count=1 -timeout 30m -v -run 'TestScoresAreTheEngines/llama-tied$$|TestPartOnCard'
+		PARETOPRESS_LLAMA=$(VULKAN)/package/bins/linux-x64-vulkan $(GO) test ./internal/llama ./evalworker/evaluator/llama -count=1 -timeout 30m -v -run 'TestScoresAreTheEngines/llama-tied$$|TestPartOnCard|TestGramOfExtremeInputs'
 
 compressors: ## llm-compressor and what SqueezeLLM's code needs, in .venv-compress
 	python3 -m venv .venv-compress && .venv-compress/bin/pip install -r bench/peers/requirements-compress.txt

@@ -10,8 +10,8 @@ import (
 )
 
 // RotationNote tells the users of a file with rotated matrices what it needs.
-const RotationNote = "This file needs llama.cpp 0.9.0 or later, which rotates the inputs of its matrices (keys " + model.RotationKeys + "*). " +
-	"Older builds, which Ollama and LM Studio may have inside, refuse it or write nonsense."
+const RotationNote = "This file needs llama.cpp " + model.RotationSince + " or later, which rotates the inputs of its matrices (keys " + model.RotationKeys + "*). " +
+	"Older versions such as 0.4.0 and 0.5.0 load it without an error and write nonsense. Ollama and LM Studio may contain such a version."
 
 // addRotation adds what llama.cpp needs to know of the rotated tensors, if there are any.
 func (f *file) addRotation() error {

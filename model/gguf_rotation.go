@@ -17,6 +17,9 @@ import (
 // RotationKeys begins the keys that describe the rotation.
 const RotationKeys = "prism.hadamard."
 
+// RotationSince is the oldest version of llama.cpp that is known to apply the rotation.
+const RotationSince = "0.7.0"
+
 // knownRotationKeys are those that [Config.WriteRotation] writes.
 var knownRotationKeys = []string{"version", "block_size", "transform", "axis", "sign_mode", "weight_names", "inverse_weight_names", "tied_output"}
 
@@ -31,7 +34,7 @@ const (
 
 // rotationGuard follows the architecture in a key that a rotated file has as a list of zeros. A
 // llama.cpp from before it took such a list refuses the file, where it would otherwise ignore the
-// rotation and write nonsense.
+// rotation and write nonsense. Versions 0.4.0 and 0.5.0 accept the list, so it does not stop them.
 const rotationGuard = ".expert_used_count"
 
 // RotationBlock returns the size of the blocks in which the model's matrices can be rotated, or an
@@ -73,6 +76,9 @@ func (c Config) WriteRotation(meta *gguf.Metadata, block int, tensors []string) 
 
 // rotates reports whether a file has rotated matrices.
 func rotates(g *gguf.File) bool { return g.Has(RotationKeys + "version") }
+
+// Rotated reports whether the model is a GGUF file with rotated matrices. See [RotationSince].
+func (c *Checkpoint) Rotated() bool { return len(c.parts) > 0 && rotates(c.parts[0]) }
 
 // unrotate returns the tensors of a file as the model has them, and takes the rotation out of the
 // checkpoint's keys.

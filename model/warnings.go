@@ -27,8 +27,8 @@ func (c *Checkpoint) Warnings() (lines []string) {
 	if _, err := c.members(GenerationFile); err != nil {
 		lines = append(lines, GenerationFile+" cannot be read as a JSON object, so its sampling settings and end tokens are left out: repair or remove it")
 	}
-	if len(c.parts) > 0 && rotates(c.parts[0]) {
-		lines = append(lines, "its matrices are stored rotated: it runs in llama.cpp 0.9.0 and later only")
+	if c.Rotated() {
+		lines = append(lines, "its matrices are stored rotated: it runs in llama.cpp "+RotationSince+" and later only")
 	}
 	return append(lines, c.lost...)
 }

@@ -111,7 +111,7 @@ func jobFlags(f *pflag.FlagSet, j *jobs.Run) {
 	f.IntVar(&j.Population, "population", j.Population, "for nsga2 and linas: candidates of a generation (default: by the budget)")
 	durationVar(f, &j.Time, "time", "time to make the first file better in, such as 2h or 1d: by refining on as much text as fits, and by a search if one is likely to help (default: one search, and refining on the calibration text)")
 	f.StringVar(&j.Fold, "fold", j.Fold, "auto: scales are folded into the norms of a GGUF file where llama.cpp would lose precision on large inputs; none: for a file that has to take adapters made for the original (default auto, but none with --rotate or --import)")
-	f.BoolVar(&j.Rotate, "rotate", j.Rotate, "store matrices rotated, which lowers the error further; only llama.cpp 0.9.0 and later runs such a file, and older runtimes may write nonsense (dense Llama and Qwen3 models)")
+	f.BoolVar(&j.Rotate, "rotate", j.Rotate, "store matrices rotated, which lowers the error further; only llama.cpp 0.7.0 and later runs such a file, and older runtimes may write nonsense (dense Llama and Qwen3 models)")
 	f.StringVar(&j.Refine, "refine", j.Refine, "tokens on which the matrices of the answer are rounded again, each making up for the errors before it, such as 64k; auto: the calibration text, and more with --time; or none (default auto, but none with --heal, other methods than guided, or no size)")
 	tokensVar(f, &j.Budget, "budget", "tokens to evaluate candidates on, such as 2M (default: as many as it takes to the first file, which is --calibration-tokens and 48 windows; for methods other than guided 1048576, builtin 524288)")
 	f.Uint64Var(&j.Seed, "seed", j.Seed, "seed for every random choice")

@@ -35,17 +35,6 @@ const (
 	typeI32 = 26
 )
 
-// batch is llama_batch.
-type batch struct {
-	n     int64 // int32 and padding
-	token uintptr
-	_     uintptr // embeddings in place of tokens
-	pos   uintptr
-	nSeq  uintptr
-	seq   uintptr
-	out   uintptr
-}
-
 // scopeParams is ggml_init_params.
 type scopeParams struct {
 	size    uintptr
@@ -64,7 +53,6 @@ var c struct {
 	FreeModel    func(handle)                                                       `c:"llama_model_free"`
 	NewContext   func(model handle, p ctxParams) handle                             `c:"llama_init_from_model"`
 	FreeContext  func(handle)                                                       `c:"llama_free"`
-	Decode       func(handle, batch) int32                                          `c:"llama_decode"`
 	LastLogits   func(c handle, i int32) unsafe.Pointer                             `c:"llama_get_logits_ith"`
 	Memory       func(handle) handle                                                `c:"llama_get_memory"`
 	ClearMemory  func(memory handle, data bool)                                     `c:"llama_memory_clear"`
@@ -152,8 +140,8 @@ func open(dir string) error {
 		}
 		libs = append(libs, lib)
 	}
-	if missing := bind(libs); len(missing) > 0 {
-		return fmt.Errorf("%w: it lacks %s", wrongVersion(dir), strings.Join(missing, ", "))
+	if missing := append(bind(libs, &c), bindBatches(libs)...); len(missing) > 0 {
+		return wrongVersion(dir, "it lacks "+strings.Join(missing, ", "))
 	}
 	listen()
 	c.LoadBackends(dir)
@@ -165,14 +153,15 @@ func open(dir string) error {
 	}
 	c.Init()
 	if err := findLayout(); err != nil {
-		return fmt.Errorf("%w: %w", wrongVersion(dir), err)
+		return wrongVersion(dir, err.Error())
 	}
 	return nil
 }
 
-// bind finds the functions and returns the names of those that the libraries lack.
-func bind(libs []uintptr) (missing []string) {
-	v := reflect.ValueOf(&c).Elem()
+// bind fills the struct of functions that table points to. It returns the names of the functions
+// that the libraries lack.
+func bind(libs []uintptr, table any) (missing []string) {
+	v := reflect.ValueOf(table).Elem()
 	for i := range v.NumField() {
 		name, found := v.Type().Field(i).Tag.Get("c"), false
 		for _, lib := range libs {
@@ -189,14 +178,15 @@ func bind(libs []uintptr) (missing []string) {
 	return missing
 }
 
-// wrongVersion returns the beginning of the error for libraries whose functions or structs are not
-// those that this package knows.
-func wrongVersion(dir string) error {
+// wrongVersion returns the error for libraries whose functions or structs are not the ones that
+// this package knows.
+func wrongVersion(dir, cause string) error {
 	if c.Version == nil {
-		return fmt.Errorf("llama.cpp in %s is too old, want release %s or a build of August 2026, or later", dir, oldest)
+		return fmt.Errorf("llama.cpp in %s is older than version %s, which this program needs: %s", dir, oldest, installAdvice())
 	}
-	return fmt.Errorf("llama.cpp %s in %s does not fit this program, which knows %s to %s", c.Version(), dir, oldest, newest)
+	return fmt.Errorf("llama.cpp %s in %s does not fit this program (%s), which works with versions %s to %s: %s",
+		c.Version(), dir, cause, oldest, newest, UseRelease)
 }
 
-// What has been tried. Others work if their structs can be read.
+// These versions have been tested. Others work if their structs can be read.
 const oldest, newest = "0.4.0", "0.9.0"

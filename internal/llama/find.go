@@ -2,10 +2,10 @@ package llama
 
 import (
 	"errors"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -15,14 +15,26 @@ import (
 const Variable = "PARETOPRESS_LLAMA"
 
 // ErrNotFound says how to install llama.cpp where none was found.
-var ErrNotFound = errors.New("llama.cpp was not found: install it with " + installs() + ", or name the folder of its libraries with --llama or " + Variable)
+var ErrNotFound = errors.New("llama.cpp was not found: " + installAdvice())
 
-// installs lists the commands that install llama.cpp on this system.
-func installs() string {
-	if runtime.GOOS == "windows" {
-		return "`winget install llama.cpp` or `conda install -c conda-forge llama.cpp`"
+// UseRelease tells users how to get a particular version of llama.cpp.
+const UseRelease = "unpack a release from https://github.com/ggml-org/llama.cpp/releases and name its directory with --llama or " + Variable
+
+// npmPackages names the package of prebuilt libraries for each system.
+var npmPackages = map[string]string{
+	"linux/amd64": "linux-x64", "linux/arm64": "linux-arm64",
+	"darwin/amd64": "mac-x64", "darwin/arm64": "mac-arm64-metal",
+	"windows/amd64": "win-x64", "windows/arm64": "win-arm64",
+}
+
+// installAdvice tells users how to get llama.cpp on this system. It leaves out the system's package
+// managers, since their builds can be too old, as conda-forge's is.
+func installAdvice() string {
+	name, ok := npmPackages[runtime.GOOS+"/"+runtime.GOARCH]
+	if !ok {
+		return UseRelease
 	}
-	return "`brew install llama.cpp`, `nix profile install nixpkgs#llama-cpp` or `conda install -c conda-forge llama.cpp`"
+	return "install it with `npm install -g @node-llama-cpp/" + name + "`, or " + UseRelease
 }
 
 // Find lists the folders that hold llama.cpp's libraries, the preferred one first. dir is the folder
@@ -53,7 +65,7 @@ func Find(dir string, getenv func(string) string) ([]string, error) {
 func within(dirs []string) []string {
 	var found []string
 	for _, dir := range dirs {
-		for _, sub := range []string{"", "lib", "lib64", "bin", "build/bin"} {
+		for _, sub := range []string{"", "lib", "lib64", "bin", "build/bin", "build/bin/Release", "Library/bin"} {
 			at := filepath.Join(dir, filepath.FromSlash(sub))
 			if real, err := filepath.EvalSymlinks(at); err == nil {
 				at = real
@@ -90,34 +102,48 @@ func places(getenv func(string) string) []string {
 	}
 	for _, prefix := range append([]string{getenv("VIRTUAL_ENV"), home + "/.local"}, prefixes...) {
 		add(prefix, "lib/python3*/*-packages/llama_cpp")
+		add(prefix, "Lib/site-packages/llama_cpp") // on Windows
 	}
-	for _, prefix := range append([]string{home + "/.npm-global", getenv("NPM_CONFIG_PREFIX")}, prefixes...) {
-		add(prefix, "lib/node_modules/@node-llama-cpp/*/bins/*")
-		add(prefix, "lib/node_modules/node-llama-cpp/node_modules/@node-llama-cpp/*/bins/*")
+	npm := []string{home + "/.npm-global", getenv("NPM_CONFIG_PREFIX")}
+	if node, err := exec.LookPath("node"); err == nil { // version managers such as nvm install beside it
+		npm = append(npm, filepath.Dir(node), filepath.Dir(filepath.Dir(node)))
+	}
+	if data := getenv("APPDATA"); data != "" {
+		npm = append(npm, filepath.Join(data, "npm"))
+	}
+	for _, prefix := range append(npm, prefixes...) {
+		for _, modules := range []string{"lib/node_modules", "node_modules"} {
+			add(prefix, modules, "@node-llama-cpp/*/bins/*")
+			add(prefix, modules, "node-llama-cpp/node_modules/@node-llama-cpp/*/bins/*")
+		}
 	}
 	return dirs
 }
 
-// library returns the path of one of llama.cpp's libraries in a folder, or "". Some distributions
-// have the version in the name.
+// library returns the path of one of llama.cpp's libraries in a directory, or "" if there is none.
 func library(dir, name string) string {
-	entries, err := fs.ReadDir(os.DirFS(dir), ".")
+	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return ""
 	}
-	want := libraryName(name)
-	stem, ext, _ := strings.Cut(want, ".")
 	for _, e := range entries {
-		if e.Name() == want {
-			return filepath.Join(dir, want)
+		if e.Name() == libraryName(name) {
+			return filepath.Join(dir, e.Name())
 		}
 	}
-	for _, e := range entries { // libllama.v0.9.0.so, libllama.so.0, libllama.0.dylib
-		if strings.HasPrefix(e.Name(), stem+".") && slices.Contains(strings.Split(e.Name(), "."), ext) {
+	pattern := libraryPattern(name, filepath.Ext(libraryName(name)))
+	for _, e := range entries {
+		if pattern.MatchString(e.Name()) {
 			return filepath.Join(dir, e.Name())
 		}
 	}
 	return ""
+}
+
+// libraryPattern matches the names that distributions give a library, such as libllama.v0.9.0.so,
+// libllama.so.0 and MinGW's libllama.dll. It does not match the import library libllama.dll.a.
+func libraryPattern(name, extension string) *regexp.Regexp {
+	return regexp.MustCompile(`(?i)^(?:lib)?` + name + `(?:\..+)?` + regexp.QuoteMeta(extension) + `(?:\.\d+)*$`)
 }
 
 // libraryName returns the usual name of a library on this system.

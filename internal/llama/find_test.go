@@ -49,7 +49,7 @@ func TestFind(t *testing.T) {
 		t.Error(err)
 	}
 	t.Setenv("PATH", "")
-	if found, err = Find("", func(string) string { return "" }); err != nil && (!errors.Is(err, ErrNotFound) || !strings.Contains(err.Error(), "conda install")) {
+	if found, err = Find("", func(string) string { return "" }); err != nil && (!errors.Is(err, ErrNotFound) || !strings.Contains(err.Error(), UseRelease)) {
 		t.Errorf("found %v, %v", found, err)
 	}
 }
@@ -65,6 +65,17 @@ func TestLibraryNames(t *testing.T) {
 		}
 		if got := library(dir, "ggml"); got != filepath.Join(dir, name) {
 			t.Errorf("found %s, want %s", got, name)
+		}
+	}
+}
+
+func TestWindowsLibraryNames(t *testing.T) {
+	for name, want := range map[string]bool{
+		"llama.dll": true, "LLAMA.DLL": true, "libllama.dll": true, "llama.vulkan.v0.9.0.dll": true,
+		"libllama.dll.a": false, "llama.dll.manifest": false, "llama-common.dll": false, "._llama.dll": false,
+	} {
+		if got := libraryPattern("llama", ".dll").MatchString(name); got != want {
+			t.Errorf("%s is the library: got %v, want %v", name, got, want)
 		}
 	}
 }

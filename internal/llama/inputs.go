@@ -2,7 +2,10 @@
 
 package llama
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // sum is what was summed over the inputs that some matrices share: XᵀX, or its diagonal for each
 // expert.
@@ -134,6 +137,7 @@ func (x *computer) add(inputs tensor, rows [][]int32, to *sum) error {
 	return nil
 }
 
+// addRows adds XᵀX to a sum, or only its diagonal, where X consists of some rows of the inputs.
 func (x *computer) addRows(inputs tensor, rows []int32, gram bool, to []float32) error {
 	index, err := x.store(typeI32, int64(len(rows)))
 	if err != nil {
@@ -141,20 +145,69 @@ func (x *computer) addRows(inputs tensor, rows []int32, gram bool, to []float32)
 	}
 	defer index.free()
 	write(index.tensor, rows, 0)
-	s := newScope(16, 16)
-	defer c.FreeScope(s)
-	columns := c.Cont(s, c.Transpose(s, c.GetRows(s, flat(s, inputs), index.tensor)))
-	var total tensor
-	if gram {
-		total = c.MulMat(s, columns, columns)
-	} else {
-		total = c.SumRows(s, c.Mul(s, columns, columns))
-	}
-	if err := x.run(s, 16, total); err != nil {
+	squares, err := x.columnSquares(inputs, index.tensor)
+	if err != nil {
 		return err
 	}
-	for i, v := range read[float32](total, len(to), 0) {
+	if gram {
+		return x.addGram(inputs, index.tensor, squares, to)
+	}
+	for i, v := range squares {
 		to[i] += v
 	}
 	return nil
+}
+
+// columnSquares returns the diagonal of XᵀX for the rows in index. All backends compute these
+// operations in float32.
+func (x *computer) columnSquares(inputs, index tensor) ([]float32, error) {
+	s := newScope(16, 16)
+	defer c.FreeScope(s)
+	columns := c.Cont(s, c.Transpose(s, c.GetRows(s, flat(s, inputs), index)))
+	squares := c.SumRows(s, c.Mul(s, columns, columns))
+	if err := x.run(s, 16, squares); err != nil {
+		return nil, err
+	}
+	return read[float32](squares, int(inputs.shape()[0]), 0), nil
+}
+
+// addGram adds XᵀX to a sum, given its diagonal. Metal and Vulkan round the operands of a matrix
+// product to float16, which ends at 65,504. So each column is scaled into that range first, and the
+// product is scaled back. Powers of two change no bit of the result on other backends.
+func (x *computer) addGram(inputs, index tensor, squares, to []float32) error {
+	n := len(squares)
+	scales, inverses := make([]float32, n), make([]float32, n)
+	for i, v := range squares {
+		scales[i] = columnScale(v)
+		inverses[i] = 1 / scales[i]
+	}
+	factors, err := x.store(typeF32, int64(n))
+	if err != nil {
+		return err
+	}
+	defer factors.free()
+	write(factors.tensor, scales, 0)
+	s := newScope(16, 16)
+	defer c.FreeScope(s)
+	scaled := c.Mul(s, c.GetRows(s, flat(s, inputs), index), factors.tensor)
+	columns := c.Cont(s, c.Transpose(s, scaled))
+	product := c.MulMat(s, columns, columns)
+	if err := x.run(s, 16, product); err != nil {
+		return err
+	}
+	gram := read[float32](product, n*n, 0)
+	for i := range n {
+		for j, v := range gram[i*n:][:n] {
+			to[i*n+j] += float32(v * inverses[i] * inverses[j])
+		}
+	}
+	return nil
+}
+
+// columnScale returns the power of two that gives a column a norm between 64 and 128, from its sum
+// of squares. By the Cauchy-Schwarz inequality, no partial sum in the product of two such columns
+// exceeds 16,384, so even a backend that accumulates in float16 cannot overflow.
+func columnScale(squares float32) float32 {
+	_, exponent := math.Frexp(math.Sqrt(float64(squares)))
+	return float32(math.Ldexp(1, 7-exponent))
 }

@@ -2,11 +2,15 @@ package llama_test
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"math"
 	"os"
+	"os/signal"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -16,14 +20,17 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGTERM) // as the command does before it serves
 	llamatest.Serve()
+	signal.Reset(syscall.SIGTERM)
 	os.Exit(m.Run())
 }
 
 // child is a child with the libraries loaded, for the length of a test.
 type child struct {
 	*llama.Process
-	t *testing.T
+	t      *testing.T
+	device string // if empty, models are loaded on the CPU
 }
 
 func start(t *testing.T) child {
@@ -33,7 +40,7 @@ func start(t *testing.T) child {
 		t.Fatal(err)
 	}
 	t.Cleanup(p.Close)
-	return child{p, t}
+	return child{Process: p, t: t}
 }
 
 // call calls a method that must succeed.
@@ -62,7 +69,7 @@ func (c child) load(g *modeltest.GGUF) ([]llama.Weight, error) {
 	if err := os.WriteFile(path, g.Bytes(), 0o644); err != nil {
 		c.t.Fatal(err)
 	}
-	a := llama.LoadArgs{Path: path, Threads: 1, Exact: true, Memory: 1 << 20}
+	a := llama.LoadArgs{Path: path, Device: c.device, Blocks: -1, Threads: 1, Exact: true, Memory: 1 << 20}
 	for _, x := range g.Tensors {
 		a.Names = append(a.Names, x.Name)
 	}
@@ -202,6 +209,56 @@ func TestChildDies(t *testing.T) {
 	}
 }
 
+func TestChildEndsOnSIGTERM(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no SIGTERM")
+	}
+	c := start(t)
+	if _, err := c.load(tiny("llama")); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	err := c.Signal(syscall.SIGTERM)
+	for err == nil {
+		err = c.Call(ctx, llama.MethodScore, llama.ScoreArgs{Window: window}, &llama.Scored{})
+	}
+	if !errors.Is(err, llama.ErrTerminated) {
+		t.Errorf("got %v, want %v", err, llama.ErrTerminated)
+	}
+}
+
+// TestGramOfExtremeInputs gives a matrix inputs above and below the range of float16. It computes on
+// a GPU if the libraries have one, as with `make vulkan`.
+func TestGramOfExtremeInputs(t *testing.T) {
+	const name, cols = "blk.0.attn_q.weight", 48
+	c := start(t)
+	for _, d := range c.Library.Devices {
+		if d.GPU {
+			c.device = d.Name
+		}
+	}
+	gram := func(factors []float32) []float32 {
+		g := tiny("llama")
+		for i := range cols {
+			binary.LittleEndian.PutUint32(g.Tensor("blk.0.attn_norm.weight").Data[4*i:], math.Float32bits(factors[i%len(factors)]))
+		}
+		if _, err := c.load(g); err != nil {
+			t.Fatal(err)
+		}
+		call[[]llama.Inputs](c, llama.MethodWatch, llama.WatchArgs{Window: window, Names: []string{name}, Grams: true})
+		return call[llama.Floats](c, llama.MethodSums, llama.SumsArgs{Name: name, To: cols}).Values()
+	}
+	factors := []float32{0x1p20, 1, 0x1p-30, 0}
+	plain := gram([]float32{1})
+	for i, got := range gram(factors) {
+		row, col := i/cols, i%cols
+		if want := plain[i] * factors[row%4] * factors[col%4]; got != want {
+			t.Fatalf("entry %d, %d: got %v, want %v", row, col, got, want)
+		}
+	}
+}
+
 // linked returns a folder with links to some of the libraries, by their names there.
 func linked(t *testing.T, links map[string]string) string {
 	t.Helper()
@@ -243,7 +300,7 @@ func TestLibrariesElsewhere(t *testing.T) {
 func TestWrongLibraries(t *testing.T) {
 	for want, dir := range map[string]string{
 		"has no libggml.so, and the system finds none: the installation of llama.cpp is incomplete": linked(t, map[string]string{"libllama.so": "libllama.v0.9.0.so", "libggml-base.so": "libggml-base.so"}),
-		"is too old, want release 0.4.0 or a build of August 2026, or later: it lacks":              linked(t, map[string]string{"libllama.so": "libggml-base.so", "libggml.so": "libggml.v0.9.0.so", "libggml-base.so": "libggml-base.so"}),
+		"is older than version 0.4.0, which this program needs: install it with":                    linked(t, map[string]string{"libllama.so": "libggml-base.so", "libggml.so": "libggml.v0.9.0.so", "libggml-base.so": "libggml-base.so"}),
 		"finds no device, not even the CPU":                                                         linked(t, map[string]string{"libllama.so": "libllama.v0.9.0.so", "libggml.so": "libggml.v0.9.0.so", "libggml-base.so": "libggml-base.so"}),
 	} {
 		_, err := llama.Start(t.Context(), dir)

@@ -66,6 +66,8 @@ type LoadArgs struct {
 	AsRun bool
 	// Unpacked keeps a file that is loaded AsRun from being repacked for the CPU's faster kernels.
 	Unpacked bool
+	// FreeCoresOnly uses fewer than Threads threads while other programs keep cores busy.
+	FreeCoresOnly bool
 }
 
 // Weight is a tensor that the model reads.

@@ -19,7 +19,7 @@ const operands = 10
 // loaded is a model whose weights can be overwritten.
 type loaded struct {
 	words   int
-	threads int
+	threads threadLimit
 	exact   bool
 	model   handle
 	context handle
@@ -54,7 +54,8 @@ func loadModel(a LoadArgs, d device, cpu *computer) (*loaded, error) {
 	} else {
 		p.set(devices, layers)
 	}
-	m := &loaded{threads: a.Threads, exact: a.Exact, weights: map[string][]tensor{}, cpu: cpu, beforeGELU: map[string]bool{}}
+	m := &loaded{exact: a.Exact, weights: map[string][]tensor{}, cpu: cpu, beforeGELU: map[string]bool{}}
+	m.threads = threadLimit{most: a.Threads, adapts: a.FreeCoresOnly}
 	if m.model = c.LoadModel(a.Path, p); m.model == 0 {
 		return nil, errors.New("llama.cpp cannot load the model" + said())
 	}
@@ -113,7 +114,6 @@ func (m *loaded) newContext(texts, n int, watch uintptr) error {
 	if m.context = c.NewContext(m.model, p); m.context == 0 {
 		return fmt.Errorf("llama.cpp has no room for windows of %d tokens%s", n, said())
 	}
-	c.SetThreads(m.context, int32(m.threads), int32(m.threads))
 	return nil
 }
 
@@ -170,41 +170,25 @@ func (m *loaded) extend(tokens []int32, all bool, watch watcher) error {
 // decode adds tokens to some texts in one batch. Logits exist for all tokens or for the last of each
 // text.
 func (m *loaded) decode(texts []Addition, all bool, watch watcher) error {
-	var pin runtime.Pinner // llama.cpp keeps pointers to these while the watcher runs
-	defer pin.Unpin()
-	var tokens, pos, count []int32
-	var seq []uintptr
-	var out []int8
+	var tokens []batchToken
 	for _, text := range texts {
-		slot := address(&pin, []int32{int32(text.Slot)})
-		for i, token := range text.Tokens {
-			wanted := int8(0)
-			if all || i == len(text.Tokens)-1 {
-				wanted = 1
-			}
-			tokens, pos, count = append(tokens, token), append(pos, int32(text.At+i)), append(count, 1)
-			seq, out = append(seq, slot), append(out, wanted)
+		for i, id := range text.Tokens {
+			last := i == len(text.Tokens)-1
+			tokens = append(tokens, batchToken{id: id, position: int32(text.At + i), sequence: int32(text.Slot), logits: all || last})
 		}
 	}
-	n := len(tokens)
-	seq = append(seq, 0) // ends the list
-	b := batch{n: int64(n), token: address(&pin, tokens), pos: address(&pin, pos), nSeq: address(&pin, count), seq: address(&pin, seq), out: address(&pin, out)}
+	threads := int32(m.threads.count())
+	c.SetThreads(m.context, threads, threads)
 	m.watch, m.err = m.correct(watch), nil
 	defer func() { m.watch = nil }()
-	status := c.Decode(m.context, b)
+	ok := computeBatch(m.context, tokens)
 	if m.err != nil {
 		return m.err
 	}
-	if status != 0 {
-		return fmt.Errorf("llama.cpp cannot compute a window of %d tokens%s", n, said())
+	if !ok {
+		return fmt.Errorf("llama.cpp cannot compute a window of %d tokens%s", len(tokens), said())
 	}
 	return nil
-}
-
-// address returns the address of pinned numbers.
-func address[T any](pin *runtime.Pinner, x []T) uintptr {
-	pin.Pin(&x[0])
-	return uintptr(unsafe.Pointer(&x[0]))
 }
 
 // predict adds tokens to a text, or begins a new one, and returns the logits of the next.

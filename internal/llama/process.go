@@ -10,8 +10,10 @@ import (
 	"net/rpc"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -21,6 +23,9 @@ const Command = "llama-child"
 
 // ErrDied marks the error of a child that ended by itself. It must be replaced by a new one.
 var ErrDied = errors.New("the process that runs llama.cpp ended")
+
+// ErrTerminated is the [ErrDied] of a child that SIGTERM has ended, so no model is to blame.
+var ErrTerminated = fmt.Errorf("%w: it received SIGTERM", ErrDied)
 
 // Process is a child that has the libraries of a folder loaded. Its calls must not overlap.
 type Process struct {
@@ -68,7 +73,7 @@ func Start(ctx context.Context, folder string) (*Process, error) {
 	r := bufio.NewReader(out)
 	if line, err := r.ReadString('\n'); err != nil || line != Ready {
 		p.Close()
-		return nil, p.death()
+		return nil, errors.Join(p.death(), out.Close())
 	}
 	p.calls = rpc.NewClient(connection{r, in, out})
 	if err := p.Call(ctx, MethodOpen, folder, &p.Library); err != nil {
@@ -106,7 +111,16 @@ func (p *Process) Call(ctx context.Context, method string, args, reply any) erro
 		return call.Error
 	}
 	p.Close()
-	return p.death()
+	err := p.death()
+	if errors.Is(err, ErrTerminated) {
+		// A service manager signals the parent too. If the parent stops, the call was only interrupted.
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(grace):
+		}
+	}
+	return err
 }
 
 // Alive reports whether the child can be called.
@@ -138,6 +152,12 @@ const grace = time.Second
 // death returns the error of a child that has ended.
 func (p *Process) death() error {
 	<-p.exited
+	if exit, ok := errors.AsType[*exec.ExitError](p.ended); ok {
+		status, _ := exit.Sys().(syscall.WaitStatus)
+		if status.Signaled() && status.Signal() == syscall.SIGTERM {
+			return ErrTerminated
+		}
+	}
 	if text := p.words.String(); text != "" {
 		return fmt.Errorf("%w: %s", ErrDied, text)
 	}
@@ -169,6 +189,9 @@ func (w *lastWords) reset() {
 	w.text = w.text[:0]
 }
 
+// crashReport matches the first line of Go's report of a crash, on Unix and on Windows.
+var crashReport = regexp.MustCompile(`^(?:SIG|Exception 0x|fatal error: |panic: )`)
+
 // String returns the last line before Go's report of the crash, without the path of the source file
 // with which ggml begins.
 func (w *lastWords) String() string {
@@ -177,7 +200,7 @@ func (w *lastWords) String() string {
 	last := ""
 	for line := range strings.Lines(string(w.text)) {
 		line = strings.TrimSpace(line)
-		if report := strings.HasPrefix(line, "SIG") || strings.HasPrefix(line, "fatal error: ") || strings.HasPrefix(line, "panic: "); report {
+		if crashReport.MatchString(line) {
 			last = cmp.Or(last, line)
 			break
 		}

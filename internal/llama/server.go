@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"unsafe"
 )
 
@@ -35,7 +36,10 @@ type Server struct {
 // Serve answers calls until in ends, and then ends the process, whatever it computes: a parent that
 // is gone wants no answer.
 func Serve(in io.Reader, out io.Writer) error {
-	signal.Ignore(os.Interrupt) // Ctrl-C is for the parent
+	// The program's main function may have installed handlers, but nothing here listens to them.
+	signal.Reset(os.Interrupt, syscall.SIGTERM)
+	// Ctrl-C is for the parent. With signal.Ignore, Windows would still end this process.
+	signal.Notify(make(chan os.Signal, 1), os.Interrupt)
 	calls := rpc.NewServer()
 	if err := calls.RegisterName("Llama", &Server{}); err != nil {
 		return err

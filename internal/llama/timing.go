@@ -4,6 +4,7 @@ package llama
 
 import (
 	"fmt"
+	"runtime"
 	"time"
 )
 
@@ -33,5 +34,8 @@ func (s *Server) Time(a TimeArgs, took *Took) error {
 		_, err = m.logitsAt(a.Tokens - 1)
 	}
 	*took = Took{Wall: time.Since(began), Processor: processorTime() - used}
+	if runtime.GOOS == "windows" { // it counts CPU time in ticks that are longer than a token
+		took.Processor = 0
+	}
 	return err
 }

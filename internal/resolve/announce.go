@@ -23,7 +23,7 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	if err != nil {
 		return err
 	}
-	if err := rs.CheckLlama(ck); err != nil {
+	if err := rs.CheckLlama(ctx, p.Job, ck); err != nil {
 		return err
 	}
 	if p.Job.Memory != "" && p.Job.Context == "" {

@@ -175,6 +175,11 @@ func (rs *Resolver) runtimeFor(ctx context.Context, name string, original *model
 	case name == evaluator.Engine, name == "" && folders && !listed:
 		return evaluator.EngineRuntime(rs.Options()), nil
 	}
+	if original.Rotated() || slices.ContainsFunc(files, (*model.Checkpoint).Rotated) {
+		if err := llama.CheckRotation(ctx, rs.LlamaOptions()); err != nil {
+			return nil, err
+		}
+	}
 	rt, err := llama.NewRuntime(ctx, rs.LlamaOptions(), rs.ThreadCount())
 	if err == nil || ctx.Err() != nil || name != "" || listed || rs.Llama != "" || rs.Getenv(library.Variable) != "" {
 		return rt, err

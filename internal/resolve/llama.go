@@ -99,8 +99,14 @@ func (rs *Resolver) cardFor(ctx context.Context) (library.Device, bool) {
 	return library.Device{}, false
 }
 
-// CheckLlama returns an error for a model that only llama.cpp computes where it is not installed.
-func (rs *Resolver) CheckLlama(ck *model.Checkpoint) error {
+// CheckLlama returns an error if a run needs llama.cpp and it is not installed, or if the installed
+// version could not run the file that the job makes.
+func (rs *Resolver) CheckLlama(ctx context.Context, job jobs.Run, ck *model.Checkpoint) error {
+	if job.Rotate && !rs.Site.Elsewhere() {
+		if err := llama.CheckRotation(ctx, rs.LlamaOptions()); err != nil {
+			return fmt.Errorf("%w, or leave out --rotate", err)
+		}
+	}
 	if evaluator.InEngine(ck.Config()) {
 		return nil
 	}

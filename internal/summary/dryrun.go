@@ -104,7 +104,7 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 	if err != nil {
 		return err
 	}
-	if err := pr.Resolver.CheckLlama(ck); err != nil {
+	if err := pr.Resolver.CheckLlama(ctx, p.Job, ck); err != nil {
 		return err
 	}
 	var on resolve.SizeCheck

@@ -81,6 +81,9 @@ func (e startError) Unwrap() error { return e.error }
 
 // fill loads the model into a child.
 func (m *Model) fill(ctx context.Context, child *llama.Process) error {
+	if err := checkFile(child.Library, m.checkpoint); err != nil {
+		return err
+	}
 	m.device = pick(child.Library.Devices, m.options.Device)
 	if m.device.Name == "" {
 		return fmt.Errorf("llama.cpp has no device %s", cmp.Or(m.options.Device, "to compute on"))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"runtime"
 	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
@@ -32,6 +33,10 @@ type fileRuntime struct {
 	device  llama.Device
 	threads int
 	onCPU   bool // the card had no room for the first model's head, so the kept predictions are here
+
+	// cleanups remove temporary files once the child has ended. Windows cannot remove them earlier,
+	// while the child has them mapped.
+	cleanups []func()
 }
 
 // NewRuntime starts llama.cpp as an [evaluator.Runtime] with so many threads. Products with packed
@@ -62,23 +67,32 @@ func (r *fileRuntime) String() string {
 	return fmt.Sprintf("llama.cpp %s on %s", r.child.Library.Version, r.device.Name)
 }
 
-func (r *fileRuntime) Close() { r.child.Close() }
+func (r *fileRuntime) Close() {
+	r.child.Close()
+	for _, cleanup := range r.cleanups {
+		cleanup()
+	}
+}
 
-// worthHaving returns the number of threads for a model: at most one for every 4 MiB. ggml's threads
-// spin while they wait for each other, which on a busy machine makes a tiny model a hundred times
-// slower than a single thread does.
+// worthHaving returns the number of threads for a model: at most one for each core and for every
+// 4 MiB. ggml's threads spin while they wait for each other, which on a busy machine makes a tiny
+// model a hundred times slower than a single thread does.
 func worthHaving(threads int, ck *model.Checkpoint) int {
-	return min(threads, 1+int(ck.FileBytes()>>22))
+	return min(threads, runtime.GOMAXPROCS(0), 1+int(ck.FileBytes()>>22))
 }
 
 func (r *fileRuntime) Load(ctx context.Context, ck *model.Checkpoint) (ends []int32, err error) {
-	a := llama.LoadArgs{Path: ck.GGUFPath(), Threads: worthHaving(r.threads, ck), AsRun: true, Memory: math.MaxInt64}
+	if err := checkFile(r.child.Library, ck); err != nil {
+		return nil, err
+	}
+	a := llama.LoadArgs{Path: ck.GGUFPath(), Threads: worthHaving(r.threads, ck), AsRun: true, FreeCoresOnly: true, Memory: math.MaxInt64}
 	if a.Path == "" || ck.ForOllama() {
 		f, remove, err := plainFile(ck, packed.F16)
 		if err != nil {
 			return nil, err
 		}
 		defer remove() // the child has mapped it then
+		r.cleanups = append(r.cleanups, remove)
 		a.Path = f.path
 	}
 	if r.device.GPU && !r.onCPU {

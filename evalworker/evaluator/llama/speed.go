@@ -82,7 +82,9 @@ func (s *Stopwatch) Types(ctx context.Context, t *device.Table, kinds []packed.G
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
+	remove := func() { _ = os.RemoveAll(dir) }
+	defer remove()
+	s.runtime.cleanups = append(s.runtime.cleanups, remove)
 	thin := device.Shape{Hidden: 256, FFN: 256, Blocks: 64}
 	probes := []*probe{{shape: thin, kind: packed.Q8_0}}
 	for _, kind := range slices.Concat([]packed.GGMLType{packed.Q8_0, packed.F16}, kinds) {
