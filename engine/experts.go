@@ -38,7 +38,7 @@ func (m *Model) loadExperts(ck *model.Checkpoint, of model.Branch) (experts, err
 	f.down = slices.IndexFunc(of.Modules, model.Module.Last)
 	f.width = of.Modules[f.down].Cols
 	if m.config.SharedFFN > 0 {
-		f.shared = &sharedExpert{numbers[model.ExpertsSharedGate]}
+		f.shared = &sharedExpert{gate: numbers[model.ExpertsSharedGate], first: f.down + 1}
 	}
 	if of.Beside != "" {
 		f.routerNorm, f.scales = &norm{weight: numbers[model.ExpertsRouterNorm], eps: float32(m.config.NormEps)}, numbers[model.ExpertsScales]
@@ -52,7 +52,8 @@ func (f experts) inputs() [][]int {
 	if f.shared == nil {
 		return routed
 	}
-	return append(routed, []int{firstShared + moduleGate, firstShared + moduleUp}, []int{firstShared + moduleDown})
+	first := f.shared.first
+	return append(routed, []int{first + moduleGate, first + moduleUp}, []int{first + moduleDown})
 }
 
 // routes says which experts the rows of a batch pass. A slot is one row in one expert; an expert's

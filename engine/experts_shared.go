@@ -5,11 +5,9 @@ import "github.com/paretopress/paretopress/internal/kernel"
 // sharedExpert is a gated MLP that every position passes beside its routed experts, weighted by
 // sigmoid(gate·x). Its modules follow theirs.
 type sharedExpert struct {
-	gate []float32 // [Hidden]
+	gate  []float32 // [Hidden]
+	first int       // index of its first module in the branch
 }
-
-// firstShared is the index of the first module of a shared expert in its branch.
-const firstShared = 3
 
 // sharedRows holds the activations of a shared expert, with a row for each position.
 type sharedRows struct{ gate, up, act operand }
@@ -30,7 +28,7 @@ func (t *sharedRows) gateAndUp(m *Model, x *operand, gate, up *panels, r rowBloc
 // rows writes the output for a row block to s.out.
 func (e *sharedExpert) rows(p *pass, routed *routes, r rowBlock, s *scratch) {
 	m, t := p.m, &routed.shared
-	t.gateAndUp(m, &routed.in, p.ws[firstShared+moduleGate], p.ws[firstShared+moduleUp], r, s)
+	t.gateAndUp(m, &routed.in, p.ws[e.first+moduleGate], p.ws[e.first+moduleUp], r, s)
 	for i := range r.n {
 		x, act := routed.in.row(r.row+i), t.act.row(r.row+i)
 		m.activate(act, t.gate.row(r.row+i), t.up.row(r.row+i))
@@ -39,12 +37,12 @@ func (e *sharedExpert) rows(p *pass, routed *routes, r rowBlock, s *scratch) {
 		kernel.Scale(act, sigmoid(kernel.Dot(x, e.gate)))
 	}
 	in := input{m: m, s: s, rows: t.act.read(m, r.row, r.n, &s.act), n: r.n}
-	p.apply(firstShared+moduleDown, s.out, m.config.Hidden, m.config.Hidden, &in, r.n)
+	p.apply(e.first+moduleDown, s.out, m.config.Hidden, m.config.Hidden, &in, r.n)
 }
 
 // rowsGrad is the backward pass for a row block. It adds to g.din.
 func (e *sharedExpert) rowsGrad(g *backward, routed *routes, r rowBlock, s *scratch) {
-	m, t, weights := g.m, &routed.shared, g.weights[firstShared:]
+	m, t, weights := g.m, &routed.shared, g.weights[e.first:]
 	t.gateAndUp(m, &routed.in, weights[moduleGate].w, weights[moduleUp].w, r, s)
 	t.act.product(r.row, r.n, weights[moduleDown].t, g.out.read(m, r.row, r.n, &s.in), false)
 	for row := r.row; row < r.row+r.n; row++ {
@@ -58,7 +56,7 @@ func (e *sharedExpert) rowsGrad(g *backward, routed *routes, r rowBlock, s *scra
 
 // emit passes the gradients of the modules to the sink.
 func (e *sharedExpert) emit(g *backward, br *branch, routed *routes) error {
-	t, modules := &routed.shared, br.modules[firstShared:]
+	t, modules := &routed.shared, br.modules[e.first:]
 	if err := g.emitLinear(modules[moduleDown], false, g.out, &t.act); err != nil {
 		return err
 	}

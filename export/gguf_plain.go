@@ -48,6 +48,7 @@ func PlainGGUF(path string, ck *model.Checkpoint, kind packed.GGMLType) (GGUFRes
 			t.kind, t.content = halfType(w), plain
 		}
 	}
+	dropFP8Scales(ck, f)
 	return f.create(path, nil)
 }
 

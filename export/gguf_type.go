@@ -23,6 +23,7 @@ func storedType(t model.Tensor) (packed.GGMLType, bool) {
 var fileTypes = map[packed.GGMLType]uint32{
 	packed.F32: 0, packed.F16: 1, packed.Q4_0: 2, packed.Q4_1: 3, packed.Q8_0: 7, packed.Q5_0: 8, packed.Q5_1: 9, packed.Q2K: 10,
 	packed.Q3K: 12, packed.Q4K: 15, packed.Q5K: 17, packed.Q6K: 18, packed.IQ2XXS: 19, packed.IQ2XS: 20, packed.IQ3XXS: 23, packed.IQ1S: 24, packed.IQ4NL: 25, packed.IQ3S: 26, packed.IQ2S: 28, packed.IQ4XS: 30, packed.IQ1M: 31, packed.BF16: 32, packed.TQ1_0: 36, packed.TQ2_0: 37, packed.MXFP4: 38, packed.NVFP4: 39,
+	packed.F8E4M3: 42,
 }
 
 // suggestedTypes lists the types that may be suggested for a number of bits a weight. If two types

@@ -18,7 +18,7 @@ func openGGUF(f *file) (*Checkpoint, error) { return openParts(f, (*Checkpoint).
 func (c *Checkpoint) readGGUF(stored *gguf.File) (err error) {
 	g := fromOllama(stored)
 	c.meta, c.corrected = g.Metadata, c.corrected || g != stored
-	tensors := ggufWeights(g)
+	tensors := withoutScales(ggufWeights(g))
 	if c.config, err = ggufConfig(g, byName(tensors)); err != nil {
 		return err
 	}
@@ -30,7 +30,7 @@ func (c *Checkpoint) readGGUF(stored *gguf.File) (err error) {
 	}
 	var odd []string
 	for _, t := range tensors {
-		if module, ok := strings.CutSuffix(t.Name, ".scale"); ok && c.config.fromGGML(module+".weight") != "" {
+		if module, ok := strings.CutSuffix(t.Name, scaleSuffix); ok && c.config.fromGGML(module+".weight") != "" {
 			return fault.Unsupported("tensor %s: a matrix with a scale beside its blocks", t.Name)
 		}
 		name := c.config.fromGGML(t.Name)
@@ -62,8 +62,12 @@ func (c *Checkpoint) readGGUF(stored *gguf.File) (err error) {
 // ggufWeights returns the tensors of the file with their ggml names.
 func ggufWeights(g *gguf.File) []Tensor {
 	all := make([]Tensor, len(g.Tensors))
+	scales := fp8Scales(g)
 	for i, t := range g.Tensors {
 		all[i] = Tensor{Name: t.Name, Shape: t.Shape, Type: strings.ToUpper(t.Type.String()), kind: t.Type, data: t.Data}
+		if scale, ok := scales[t.Name]; ok {
+			all[i].scaleName, all[i].factors = scale.Name, factorsOf(scale)
+		}
 	}
 	return all
 }

@@ -24,8 +24,14 @@ func openParts(f *file, read func(c *Checkpoint, g *gguf.File) error) (*Checkpoi
 		g, err = c.withoutAbsentMTP(g)
 	}
 	if err == nil {
+		err = adviseFP8(g, checkFP8Scales(g))
+	}
+	if err == nil {
 		c.meta = g.Metadata
-		err = adviseMalformed(read(c, g), convertAgain)
+		err = adviseMalformed(adviseFP8(g, read(c, g)), convertAgain)
+	}
+	if errors.Is(err, gguf.ErrUnknownType) { // with its default options, the converter may write the same file again
+		err = advise(err, "give the model's Hugging Face checkpoint, or a GGUF file in 16 bits (%s --outtype bf16)", convertCommand("FOLDER"))
 	}
 	if err != nil {
 		others := slices.DeleteFunc(c.files, func(other *file) bool { return other == f })

@@ -33,7 +33,7 @@ func (c *Checkpoint) GGUFPath() string {
 }
 
 // ByRows reports whether the tensor is stored row by row, as [Tensor.Row] needs it.
-func (t Tensor) ByRows() bool { return t.compressed == nil && t.rotation == 0 }
+func (t Tensor) ByRows() bool { return t.compressed == nil && t.rotation == 0 && t.factors == nil }
 
 // Row returns a row of a matrix in its stored form, in whole blocks of [Tensor.Type]. Rows are
 // numbered as in DecodeRows, whatever their order in the file. It must not be changed. It panics if

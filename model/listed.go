@@ -22,6 +22,8 @@ type listed struct {
 	structured bool    // this belongs to such a configuration
 	// branches of such a configuration, if a block is not one attention and one MLP; else nil.
 	branches []Branch
+	// fusedExperts marks the blocks whose experts have gate and up in one stack.
+	fusedExperts map[int]bool
 }
 
 // Listed reports whether the model is described by the table of its GGUF tensors and some numbers

@@ -43,7 +43,7 @@ func structureOf(g *gguf.File, listing Config) *Config {
 	if e.Count > 0 && !routed || rotates(g) || !m.off("expert_weights_scale") || !m.off("expert_gating_func") || !g.Bool(m.prefix+"rope.scaling.finetuned", true) {
 		return nil
 	}
-	tensors := byName(ggufWeights(g))
+	tensors := byName(withoutScales(ggufWeights(g)))
 	listing.listed = &listed{tensors: listing.listed.tensors, matrices: listing.listed.matrices, structured: true}
 	read := twoBranches
 	if listing.Arch == gemma4.gguf {
@@ -69,6 +69,10 @@ func twoBranches(m *ggufMeta, listing Config, tensors map[string]Tensor) (_ Conf
 	c.Experts, c.PairedHeads, c.listed = listing.Experts, structured[at].pairs, listing.listed
 	if c.Experts.Count > 0 {
 		c.FFN = listing.ExpertOutputs()[0].Cols
+		c.listed.fusedExperts = map[int]bool{}
+		for b := range c.Layers {
+			_, c.listed.fusedExperts[b] = tensors[c.name(b, fusedGateUp)+weightSuffix]
+		}
 	}
 	return c, true
 }
@@ -173,8 +177,14 @@ func (c Config) restructure(br *Branch) {
 		return
 	}
 	br.Kind, br.Tensors = KindExperts, []TensorSpec{{c.name(br.Block, "ffn_gate_inp.weight"), []int{c.Experts.Count, c.Hidden}}}
+	n, fused := c.Experts.Count, c.listed.fusedExperts[br.Block]
 	for _, m := range plain {
-		c.addModule(br, ggmlRoles[m.Role]+"_exps", m.Role, c.Experts.Count*m.Rows, m.Cols).Count = c.Experts.Count
+		switch {
+		case !fused || m.Role == Down:
+			c.addModule(br, ggmlRoles[m.Role]+"_exps", m.Role, n*m.Rows, m.Cols).Count = n
+		case m.Role == Gate:
+			c.addModule(br, fusedGateUp, "gate_up_proj", 2*n*m.Rows, m.Cols).Count = n
+		}
 	}
 	if c.SharedFFN > 0 {
 		br.Tensors = append(br.Tensors, TensorSpec{c.name(br.Block, "ffn_gate_inp_shexp.weight"), []int{c.Hidden}})

@@ -23,6 +23,9 @@ type Tensor struct {
 
 	rotation int // see [Tensor.Rotation]
 
+	scaleName string    // see [Tensor.FP8Scale]
+	factors   []float32 // the values of that scale, one for each matrix of a stack
+
 	compressed several // if not nil, the weights are stored in several arrays and kind is notDecoded
 }
 
@@ -71,6 +74,9 @@ func (t Tensor) DecodeRows(first, n int, dst []float32) {
 	if t.compressed != nil {
 		t.compressed.decodeRows(first, n, dst)
 		return
+	}
+	if len(t.factors) > 0 {
+		defer t.applyFactors(first, n, dst)
 	}
 	if t.rotation > 0 {
 		defer packed.Rotate(dst, t.rotation)

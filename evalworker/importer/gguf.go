@@ -3,11 +3,11 @@ package importer
 import (
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/level"
@@ -41,35 +41,75 @@ func openGGUF(ck *model.Checkpoint, name, path string) (_ file, err error) {
 // and the same norms and biases. Its matrices were rounded for these, and will run with the
 // model's.
 func sameModel(ck, theirs *model.Checkpoint) error {
-	c := ck.Config()
-	matrices := c.Matrices()
-	for _, part := range theirs.Parts() {
-		for _, t := range part.Tensors {
-			if !t.Type.Known() && slices.ContainsFunc(matrices, func(m model.Module) bool { return m.Tensor == t.Name }) {
-				return fmt.Errorf("tensor %s is of type %v, which cannot be imported", t.Name, t.Type)
-			}
-		}
+	if err := checkTypes(ck, theirs); err != nil {
+		return err
 	}
-	if n := theirs.Config().Layers; n != c.Layers {
-		return fmt.Errorf("a file of another model: it has %d blocks, not %d", n, c.Layers)
+	if got, want := blocks(theirs.Config()), blocks(ck.Config()); got != want {
+		return fmt.Errorf("a file of another model: it has %d blocks, not %d", got, want)
 	}
-	for _, want := range c.Tensors() {
+	optional := ck.OptionalTensors()
+	for _, want := range ck.Config().Tensors() {
 		own, err := ck.Tensor(want.Name)
 		if err != nil {
 			continue // of a type that is only copied
 		}
-		switch t, err := theirs.Tensor(want.Name); {
-		case err != nil:
-			return fmt.Errorf("a file of another model: it has no tensor %s", want.Name)
-		case !slices.Equal(t.Shape, own.Shape):
-			return fmt.Errorf("a file of another model: %s has the shape %v, not %v", t.Name, t.Shape, own.Shape)
-		case t.Rotation() > 0:
-			return fmt.Errorf("%s is stored rotated, which cannot be imported", t.Name)
-		case len(t.Shape) == 1 && !sameVector(own, t):
-			return fmt.Errorf("a file of another model, or with scales folded in: %s has other values", t.Name)
+		w, err := theirs.Counterpart(ck, want.Name)
+		if err != nil && (optional[want.Name] || joinable.MatchString(want.Name)) {
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("a file of another model: %w", err)
+		}
+		switch rows, _ := w.Shape(); {
+		case rows != own.Rows():
+			return fmt.Errorf("a file of another model: %s has %d rows, not %d", own.Name, rows, own.Rows())
+		case len(own.Shape) == 1 && !sameVector(own, w[0].Tensor):
+			return fmt.Errorf("a file of another model, or with scales folded in: %s has other values", own.Name)
 		}
 	}
 	return nil
+}
+
+// joinable matches the biases that --fuse-qkv joins, so that two files have other names for them.
+var joinable = regexp.MustCompile(`\.attn_(?:q|k|v|qkv)\.bias$`)
+
+// checkTypes returns an error if a file stores matrices in a form that a level cannot hold.
+func checkTypes(ck, theirs *model.Checkpoint) error {
+	const instead = "import a file that was quantized from the model in 16 bits"
+	if theirs.Rotated() && (!ck.Config().Listed() || !ck.Rotated()) { // a listed model keeps its own rotation
+		return errors.New("its matrices are stored rotated, which cannot be imported")
+	}
+	types := map[string]packed.GGMLType{}
+	for _, part := range theirs.Parts() {
+		for _, t := range part.Tensors {
+			types[t.Name] = t.Type
+		}
+	}
+	optional := ck.OptionalTensors()
+	for _, m := range ck.Config().Matrices() {
+		kind := types[m.Tensor]
+		if !kind.Known() {
+			return fmt.Errorf("tensor %s is of type %v, which cannot be imported", m.Tensor, kind)
+		}
+		scale := strings.TrimSuffix(m.Tensor, ".weight") + ".scale"
+		if _, scaled := types[scale]; !scaled || !kind.Quantized() {
+			continue
+		}
+		if _, err := ck.Tensor(scale); err != nil || optional[scale] {
+			return fmt.Errorf("tensor %s needs the factor in %s, which cannot be imported: %s", m.Tensor, scale, instead)
+		}
+	}
+	return nil
+}
+
+// blocks returns the number of a model's blocks without its MTP heads.
+func blocks(c model.Config) int {
+	n := c.Layers
+	for name := range c.MTP() {
+		block, _ := model.BlockOf(name)
+		n = min(n, block)
+	}
+	return n
 }
 
 // sameVector reports whether two vectors of one length differ by no more than rounding to 16 bits
@@ -87,13 +127,16 @@ func readGGUF(ck *model.Checkpoint, name, tag, path string, put putFunc) (err er
 		return err
 	}
 	defer func() { err = errors.Join(err, theirs.Close()) }()
-	found := false
+	found, optional := false, ck.OptionalTensors()
 	for _, m := range ck.Config().Matrices() {
-		t, err := theirs.Tensor(m.Name)
+		rows, err := theirs.Counterpart(ck, m.Name)
+		if err != nil && optional[m.Name] {
+			continue
+		}
 		if err != nil {
 			return err
 		}
-		kind, quantized := packed.ParseGGMLType(t.Type)
+		kind, quantized := commonType(rows)
 		if !quantized {
 			continue
 		}
@@ -101,7 +144,7 @@ func readGGUF(ck *model.Checkpoint, name, tag, path string, put putFunc) (err er
 		if err != nil {
 			return err
 		}
-		w, err := blocksOf(theirs, t, kind)
+		w, err := blocksOf(rows, kind)
 		if err != nil {
 			return fmt.Errorf("%s is damaged: %w", m.Tensor, err)
 		}
@@ -111,27 +154,29 @@ func readGGUF(ck *model.Checkpoint, name, tag, path string, put putFunc) (err er
 		found = true
 	}
 	if !found {
-		return errors.New("none of its matrices is quantized")
+		return errors.New("none of its matrices is quantized to a block type such as Q4_K or Q8_0: give a file in 16 bits or F8_E4M3 as --model instead")
 	}
 	return nil
 }
 
-// blocksOf returns a quantized tensor with its rows in the model's order, as levels have them.
-func blocksOf(theirs *model.Checkpoint, t model.Tensor, kind packed.GGMLType) (*packed.GGML, error) {
-	data := make([]byte, 0, t.Bytes())
-	if theirs.Config().Listed() { // whose order is the file's, also in stacks of experts
-		r, err := theirs.StoredBytes(t.Name)
-		if err != nil {
-			return nil, err
-		}
-		data = data[:cap(data)]
-		if _, err := io.ReadFull(r, data); err != nil {
-			return nil, err
-		}
-	} else {
-		for row := range t.Rows() {
-			data = append(data, t.Row(row)...)
+// commonType returns the quantization type of a matrix. ok is false if it is not quantized, or if
+// it consists of parts with different types, which one tensor cannot hold.
+func commonType(w model.RowRanges) (kind packed.GGMLType, ok bool) {
+	name := w[0].Tensor.Type
+	if slices.ContainsFunc(w, func(r model.RowRange) bool { return r.Tensor.Type != name }) {
+		return 0, false
+	}
+	return packed.ParseGGMLType(name)
+}
+
+// blocksOf returns a quantized matrix with its rows in the model's order, as levels have them.
+func blocksOf(w model.RowRanges, kind packed.GGMLType) (*packed.GGML, error) {
+	rows, cols := w.Shape()
+	data := make([]byte, 0, kind.Bytes(rows, cols))
+	for _, r := range w {
+		for row := range r.Rows {
+			data = append(data, r.Tensor.Row(r.First+row)...)
 		}
 	}
-	return packed.NewGGML(kind, t.Rows(), t.Cols(), data)
+	return packed.NewGGML(kind, rows, cols, data)
 }

@@ -138,7 +138,7 @@ func TestIntegerLevels(t *testing.T) {
 		sparse.Data[i] = float32(i%2) * float16.DecodeF16(float16.EncodeF16(x))
 	}
 	path := theirSafetensors(t, map[string]*model.Matrix{down + "/-1": sparse, down + "/mine": scaled(t, ck, down, 1)},
-		map[string]string{down + "/-1": "1000", down + "/mine": "3000"})
+		map[string]string{down + "/-1": "1000.0", down + "/mine": "2999.5"})
 	b := importAs(t, ck, t.TempDir(), "evo", filepath.Dir(path))
 	levels, err := level.ParseConfig("config", []byte(down+": -1"), ck.Config(), b.Alias)
 	require.NoError(t, err)
@@ -178,6 +178,9 @@ func TestRefused(t *testing.T) {
 		"import them under two names":        {good, theirGGUF(t, ck, "b-Q4_0.gguf", packed.Q4_0, 1.02)},
 		"want a matrix of the model":         {one("model.layers.9.mlp.down_proj/3", w, "9")},
 		"no number of bytes":                 {one(down+"/3", w, "")},
+		"4 bytes for 2048 weights":           {one(down+"/3", w, "4")},
+		"128 bits per weight":                {one(down+"/3", w, "32768")},
+		`its size as "tensor(896)"`:          {one(down+"/3", w, "tensor(896)")},
 		"has -9 bytes":                       {one(down+"/3", w, "-9")},
 		"want names of":                      {one(down+"/a b", w, "9")},
 		"shape [64 32], want [32 64]":        {one(down+"/3", &model.Matrix{Rows: w.Cols, Cols: w.Rows, Data: w.Data}, "9")},

@@ -3,6 +3,7 @@ package importer
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"strconv"
@@ -45,15 +46,15 @@ func readSafetensors(ck *model.Checkpoint, name, path string, put putFunc) error
 		if !named || at < 0 {
 			return fmt.Errorf("tensor %s: want a matrix of the model and a level, as in %s/3", t.Name, matrices[len(matrices)/2].Name)
 		}
-		bytes, err := strconv.ParseInt(sizes[t.Name], 10, 64)
+		bytes, err := parseBytes(sizes[t.Name])
 		if err != nil {
-			return fmt.Errorf("tensor %s: the metadata have no number of bytes under its name", t.Name)
+			return fmt.Errorf("tensor %s: %w", t.Name, err)
 		}
 		l, err := level.ImportedBytes(name, tag, bytes)
 		if err != nil {
 			return fmt.Errorf("tensor %s: %w", t.Name, err)
 		}
-		w, err := matrixOf(t, matrices[at])
+		w, err := matrixOf(t, matrices[at], bytes)
 		if err != nil {
 			return fmt.Errorf("tensor %s: %w", t.Name, err)
 		}
@@ -64,8 +65,29 @@ func readSafetensors(ck *model.Checkpoint, name, path string, put putFunc) error
 	return nil
 }
 
-// matrixOf returns a tensor for a module without its zeros, which a training then keeps.
-func matrixOf(t safetensors.Tensor, m model.Module) (*packed.Bitmask, error) {
+// parseBytes reads a size from the metadata. Python writes the result of a division as 896.0, and a
+// fraction of a byte counts as a whole one.
+func parseBytes(text string) (int64, error) {
+	if text == "" {
+		return 0, errors.New("the metadata have no number of bytes under its name")
+	}
+	bytes, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
+	if err != nil || math.IsNaN(bytes) || math.Abs(bytes) > 1<<53 {
+		return 0, fmt.Errorf(`the metadata give its size as %q, want a number of bytes such as "896"`, text)
+	}
+	return int64(math.Ceil(bytes)), nil
+}
+
+// A size outside these limits is in another unit, such as bits per weight or megabytes. The lower
+// limit leaves room for low-rank factors, which can take less than a bit for a weight.
+const (
+	leastBits = 0.1 // for each weight that is not zero
+	mostBits  = 64
+)
+
+// matrixOf returns a tensor for a module without its zeros, which a training then keeps. bytes is
+// the size that the metadata claim for it.
+func matrixOf(t safetensors.Tensor, m model.Module, bytes int64) (*packed.Bitmask, error) {
 	kind, ok := map[string]packed.GGMLType{"F16": packed.F16, "BF16": packed.BF16}[t.Type]
 	if !ok {
 		return nil, fmt.Errorf("it is of type %s, want F16 or BF16", t.Type)
@@ -75,8 +97,16 @@ func matrixOf(t safetensors.Tensor, m model.Module) (*packed.Bitmask, error) {
 	}
 	w, keep := make([]float32, m.Rows*m.Cols), make([]bool, m.Rows*m.Cols)
 	kind.Decode(w, t.Data)
+	nonzero := 0
 	for i, x := range w {
-		keep[i] = x != 0
+		if x != 0 {
+			keep[i] = true
+			nonzero++
+		}
+	}
+	if bits := 8 * float64(bytes); bits < leastBits*float64(nonzero) || bits > mostBits*float64(len(w)) {
+		return nil, fmt.Errorf("the metadata give %d bytes for %d weights, which is %.3g bits per weight: store the size of the whole compressed matrix in bytes",
+			bytes, len(w), bits/float64(len(w)))
 	}
 	return packed.PackBitmask(m.Rows, m.Cols, w, keep, kind == packed.BF16)
 }

@@ -44,14 +44,8 @@ func scoreFile(ctx context.Context, h *host.Host, in Input, report payload.Repor
 	if in.Config != "" || in.Delta != "" || in.Task != "" {
 		return out, fault.Mark(fault.ErrJob, fault.Setting("teacher", "llama.cpp compares two files on a text: there is no --config, --delta or --task with it"))
 	}
-	shapes := map[string][2]int{} // of one expert: the file may have fewer
-	for _, m := range all[0].Config().Matrices() {
-		shapes[m.Name] = [2]int{m.Rows / m.Count, m.Cols}
-	}
-	for _, m := range all[1].Config().Matrices() {
-		if shapes[m.Name] != [2]int{m.Rows / m.Count, m.Cols} {
-			return out, fault.Mark(fault.ErrJob, fault.Setting("teacher", "%s has no matrix like %s of %s: they are not versions of one model", in.Teacher, m.Name, in.Model))
-		}
+	if name := foreignMatrix(all[0], all[1]); name != "" {
+		return out, fault.Mark(fault.ErrJob, fault.Setting("teacher", "%s has no matrix like %s of %s: they are not versions of one model", in.Teacher, name, in.Model))
 	}
 	s, err := h.Acquire(ctx, evaluator.Key{Ref: in.Teacher, Numerics: evaluator.MustParseNumerics(cmp.Or(in.Numerics, jobs.NumericsExact)), Evaluator: llama.Name})
 	if err != nil {
@@ -77,4 +71,23 @@ func scoreFile(ctx context.Context, h *host.Host, in Input, report payload.Repor
 	out.FileBytes, out.Evaluator = all[1].FileBytes(), s.Computes()
 	out.Bytes = out.FileBytes
 	return out, nil
+}
+
+// foreignMatrix returns the name of a matrix of a file that its original does not have, or "". The
+// file may have fewer experts, other joined matrices, or an MTP head that the original lacks.
+func foreignMatrix(original, file *model.Checkpoint) string {
+	shapes := map[string][2]int{} // by GGUF name, since only one of the two may be a listed model
+	for _, m := range original.Config().Matrices() {
+		shapes[m.Tensor] = [2]int{m.Rows, m.Cols}
+	}
+	optional := file.OptionalTensors()
+	for _, m := range file.Config().Matrices() {
+		if optional[m.Name] || shapes[m.Tensor] == [2]int{m.Rows, m.Cols} {
+			continue
+		}
+		if _, err := original.Counterpart(file, m.Name); err != nil {
+			return m.Name
+		}
+	}
+	return ""
 }

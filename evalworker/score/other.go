@@ -39,7 +39,7 @@ func Beside(ctx context.Context, h *host.Host, folder, path string, report paylo
 		return out, err
 	}
 	defer h.Pool.Release(s)
-	weights, err := matricesOf(file, path, s.Config())
+	weights, err := matricesOf(file, path, s.Checkpoint)
 	if err != nil {
 		return out, err
 	}
@@ -53,10 +53,14 @@ func Beside(ctx context.Context, h *host.Host, folder, path string, report paylo
 }
 
 // matricesOf returns the variant of a model that has the matrices of a file.
-func matricesOf(file *model.Checkpoint, path string, original model.Config) (model.Variant, error) {
+func matricesOf(file *model.Checkpoint, path string, original *model.Checkpoint) (model.Variant, error) {
 	v := model.Variant{}
-	for _, m := range original.Matrices() {
-		w, err := model.Dense(file, m.Name)
+	optional := original.OptionalTensors()
+	for _, m := range original.Config().Matrices() {
+		if optional[m.Name] {
+			continue
+		}
+		w, err := file.Counterpart(original, m.Name)
 		if err != nil {
 			return nil, fault.Job("it is not a version of the run's model: %w", err)
 		}

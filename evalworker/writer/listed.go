@@ -113,8 +113,14 @@ func (in Input) rewrite(ctx context.Context, ck *model.Checkpoint, r rewriting, 
 // checkRounded reads a file back and compares it with its source: tensors without a level are the
 // same, and the others have finite weights.
 func checkRounded(source *model.Checkpoint, path string, levels level.Assignment) error {
+	scales := map[string]bool{} // the new values of FP8 matrices include these
+	for unit := range levels {
+		if t, err := source.Tensor(unit); err == nil {
+			scales[t.FP8Scale()] = true
+		}
+	}
 	return checkTensors(source, path, func(t gguf.Tensor) (io.Reader, error) {
-		if _, rounded := levels[t.Name]; rounded {
+		if _, rounded := levels[t.Name]; rounded || scales[t.Name] {
 			return nil, nil
 		}
 		return source.StoredBytes(t.Name)

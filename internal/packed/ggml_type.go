@@ -19,6 +19,9 @@ const (
 	F16  GGMLType = 1
 	BF16 GGMLType = 30
 
+	// F8E4M3 is only read. A file keeps the scale of such a matrix in a tensor of its own.
+	F8E4M3 GGMLType = 43
+
 	Q4_0   GGMLType = 2
 	Q4_1   GGMLType = 3
 	Q5_0   GGMLType = 6
@@ -63,6 +66,7 @@ var ggmlForms = [...]ggmlForm{
 	F32:    {"f32", 1, 4, nil, decodeF32s, nil, nil},
 	F16:    {"f16", 1, 2, []int{0}, kernel.DecodeF16s, nil, nil},
 	BF16:   {"bf16", 1, 2, nil, kernel.DecodeBF16s, nil, nil},
+	F8E4M3: {"f8_e4m3", 1, 1, nil, func(dst []float32, src []byte) { DecodeE4M3s(dst, src, 1) }, nil, nil},
 	Q4_0:   {"q4_0", 32, 18, []int{0}, nil, unpackQ4_0, nil},
 	Q4_1:   {"q4_1", 32, 20, []int{0, 2}, kernel.DecodeQ4_1, nil, nil},
 	Q5_0:   {"q5_0", 32, 22, []int{0}, nil, unpackQ5_0, nil},
@@ -183,6 +187,8 @@ func (t GGMLType) Decode(dst []float32, src []byte) {
 // so its weights are finite.
 func (t GGMLType) Finite(block []byte) bool {
 	switch t {
+	case F8E4M3:
+		return block[0]&0x7f != 0x7f
 	case MXFP4:
 		return block[0] <= maxE8M0
 	case IQ1M:

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"math"
 	"slices"
 
@@ -250,6 +251,9 @@ func (g *File) readTensors(r *reader, count uint64) error {
 	return nil
 }
 
+// ErrUnknownType marks the error for a file with a quantization type that this package does not know.
+var ErrUnknownType = errors.New("unknown quantization type")
+
 // readTensorInfo reads the header of a tensor after its name.
 func readTensorInfo(r *reader, name string, align uint64) (Tensor, place, error) {
 	t := Tensor{Name: name}
@@ -271,7 +275,7 @@ func readTensorInfo(r *reader, name string, align uint64) (Tensor, place, error)
 	}
 	t.Type = packed.GGMLType(kind)
 	if !t.Type.Sized() {
-		return t, place{}, fault.Malformed("tensor %s is of unknown type %d, perhaps of a fork of llama.cpp", name, kind)
+		return t, place{}, fault.Mark(ErrUnknownType, fault.Malformed("tensor %s is of unknown type %d, perhaps of a newer llama.cpp or a fork", name, kind))
 	}
 	for _, d := range slices.Backward(shape) { // ggml's innermost dimension comes first
 		t.Shape = append(t.Shape, int(d))

@@ -1,0 +1,35 @@
+package export
+
+import (
+	"slices"
+
+	"github.com/paretopress/paretopress/internal/packed"
+	"github.com/paretopress/paretopress/model"
+)
+
+// dropFP8Scales removes the scales of the matrices that were FP8 in the source and have another type
+// now. Their new values include the scale, so llama.cpp would apply it twice.
+func dropFP8Scales(ck *model.Checkpoint, parts ...*file) {
+	stale := map[string]bool{}
+	for _, part := range parts {
+		for _, t := range part.tensors {
+			source, err := ck.Tensor(t.unit)
+			if err == nil && source.FP8Scale() != "" && t.kind != packed.F8E4M3 {
+				stale[source.FP8Scale()] = true
+			}
+		}
+	}
+	if len(stale) == 0 {
+		return
+	}
+	count := 0
+	for _, part := range parts {
+		part.tensors = slices.DeleteFunc(part.tensors, func(t *tensor) bool { return stale[t.name] })
+		count += len(part.tensors)
+	}
+	if len(parts) > 1 {
+		for _, part := range parts {
+			part.meta.Set("split.tensors.count", int32(count))
+		}
+	}
+}
