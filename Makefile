@@ -188,7 +188,7 @@ check-converter: build ## all keys and tensors of our GGUF files beside those of
 		--llama-cpp $(CONVERTER_VENV)/llama_cpp_python-$(LLAMA_CPP_PYTHON)/vendor/llama.cpp $(CASES)
 
 MLX_VENV ?= .venv-mlx
-check-mlx: build ## folders for MLX, ours in mlx-lm and its own in the engine, for each family (CASES names some)
+check-mlx: build ## folders for MLX, ours in mlx-lm and mlx-vlm and mlx-lm's own in the engine, for each family (CASES names some)
 	python3 -m venv $(MLX_VENV) && $(MLX_VENV)/bin/pip install -q -r bench/peers/requirements-mlx.txt
 	$(MLX_VENV)/bin/python bench/peers/check_mlx.py --paretopress bin/paretopress $(CASES)
 

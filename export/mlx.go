@@ -29,7 +29,7 @@ type MLXOptions struct {
 	Progress   func(done, total int64) error
 }
 
-// MLX writes a candidate of a model as a folder that mlx-lm and LM Studio load on Apple's machines.
+// MLX writes a candidate of a model as a folder that mlx-lm and mlx-vlm load on Apple's machines.
 // Its levels are [packed.Affine] matrices; embeddings and head can have them too.
 //
 // Before anything is written, it returns an error if mlx-lm does not know the model, or if the
@@ -64,7 +64,11 @@ func MLXPlan(ck *model.Checkpoint, cand model.Variant, o MLXOptions) (int64, err
 	if err != nil {
 		return 0, fmt.Errorf("export: %w", err)
 	}
-	return fileBytes(arrays), nil
+	size := int64(0)
+	for _, some := range byFile(arrays) {
+		size += fileBytes(some)
+	}
+	return size, nil
 }
 
 // mlxExport is an export in progress. It shares the writing of a folder with [hfExport].
@@ -97,7 +101,11 @@ func newMLXExport(ck *model.Checkpoint, o MLXOptions) (mlxExport, error) {
 	if len(e.config.MTP()) > 0 {
 		e.note("the head for multi-token prediction is left out, since mlx-lm does not use it")
 	}
-	return mlxExport{e, folder}, nil
+	out := mlxExport{e, folder}
+	if out.copiesHead() && !e.config.TieEmbeddings {
+		e.note("run this model with mlx-lm: mlx-vlm, which LM Studio calls, replaces the untied head of Gemma 3 by the embedding")
+	}
+	return out, nil
 }
 
 // mlxQuantization is what config.json says of a module, or of most.
@@ -138,6 +146,10 @@ func (e mlxExport) arrays(cand model.Variant, simulated bool) (list []array, qua
 			q := mlxQuantization{layout.Group, layout.Bits, "affine"}
 			modules = append(modules, ordered.Member{Key: module, Value: q.json()})
 			list, stored = append(list, affineArrays(t, layout)...), layout.String()
+			if head := e.tiedHead(t, layout); head != nil {
+				modules = append(modules, ordered.Member{Key: mlxHead, Value: q.json()})
+				list = append(list, head...)
+			}
 			weights[q] += list[first].bytes() / int64(q.Bits)
 		case ok && compressed(t.Values) && !simulated:
 			return nil, nil, fmt.Errorf("level %s of %s: MLX loads levels like cd-4b-g64-%s, which run --deployable mlx chooses (--simulated writes others in 16 bits)",

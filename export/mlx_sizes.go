@@ -10,7 +10,7 @@ import (
 	"github.com/paretopress/paretopress/model"
 )
 
-// MLXSizes gives the exact size of the model.safetensors that [MLX] writes: Fixed plus the sizes of
+// MLXSizes gives the exact size of the safetensors files that [MLX] writes: Fixed plus the sizes of
 // the units.
 type MLXSizes struct {
 	Fixed int64 // of everything but the units
@@ -64,6 +64,9 @@ func (s MLXSizes) Unit(unit string, l packed.AffineLayout) (n int64, err error) 
 			return 0, fmt.Errorf("export: %s: %w", unit, err)
 		}
 		n += storedBytes(affineArrays(t, l)...)
+		if head := s.export.tiedHead(t, l); head != nil {
+			n += fileBytes(head)
+		}
 	}
 	return n, nil
 }

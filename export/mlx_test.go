@@ -88,7 +88,8 @@ func TestMLXRoundTrip(t *testing.T) {
 
 			data, err := os.ReadFile(filepath.Join(dir, "model.safetensors"))
 			require.NoError(t, err)
-			require.EqualValues(t, bytes, len(data))
+			head, _ := os.ReadFile(filepath.Join(dir, tiedHeadFile)) // only Gemma 3 has it
+			require.EqualValues(t, bytes, len(data)+len(head))
 			metadata, tensors, err := safetensors.Parse(data)
 			require.NoError(t, err)
 			require.Equal(t, "mlx", metadata["format"])
@@ -100,6 +101,7 @@ func TestMLXRoundTrip(t *testing.T) {
 
 			back := openForMLX(t, dir)
 			require.Empty(t, back.Warnings())
+			require.False(t, back.Pictures())
 			require.Len(t, back.Config().Matrices(), len(ck.Config().Matrices())-len(ck.Config().Idle()))
 			for _, spec := range back.Config().Tensors() {
 				got, err := back.Tensor(spec.Name)

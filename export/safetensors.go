@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/safetensors"
 )
@@ -17,6 +19,16 @@ type array struct {
 	dtype string // safetensors' name
 	shape []int
 	write func(w io.Writer) error
+	file  string // if not empty, the array goes into this file and not into the model's shards
+}
+
+// byFile groups arrays by their field file.
+func byFile(arrays []array) map[string][]array {
+	files := map[string][]array{}
+	for _, a := range arrays {
+		files[a.file] = append(files[a.file], a)
+	}
+	return files
 }
 
 // entry returns the header's entry of the array.
@@ -46,7 +58,9 @@ func shards(arrays []array, limit int64) [][]array {
 // model-00001-of-0000N.safetensors with an index. It calls done with the size of each array after
 // writing it; an error of done ends the writing.
 func writeWeights(dir, format string, arrays []array, limit int64, done func(int64) error) error {
-	parts := shards(arrays, limit)
+	files := byFile(arrays)
+	parts := shards(files[""], limit)
+	delete(files, "")
 	index := struct {
 		Metadata struct {
 			Total int64 `json:"total_size"`
@@ -58,6 +72,10 @@ func writeWeights(dir, format string, arrays []array, limit int64, done func(int
 		if len(parts) > 1 {
 			name = fmt.Sprintf("model-%05d-of-%05d.safetensors", i+1, len(parts))
 		}
+		files[name] = part
+	}
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		part := files[name]
 		for _, a := range part {
 			index.Metadata.Total += a.bytes()
 			index.Map[a.name] = name

@@ -26,7 +26,7 @@ func Unlisted(folder string) []string {
 		return nil
 	}
 	patterns := []string{"README.md", "config.json", "model.safetensors", "model-?????-of-?????.safetensors", "model.safetensors.index.json",
-		"adapter/adapter_config.json", "adapter/adapter_model.safetensors"}
+		tiedHeadFile, "adapter/adapter_config.json", "adapter/adapter_model.safetensors"}
 	var names []string
 	for _, pattern := range slices.Concat(patterns, companions) {
 		found, _ := fs.Glob(os.DirFS(folder), pattern) // the patterns are well-formed

@@ -129,6 +129,9 @@ func (c *Checkpoint) mlxTensors(f mlxFamily) (list []MLXTensor) {
 		b, _ := BlockOf(made.Name)
 		block, kind := f.prefix+v.block(b).from, Kind(made.Name)
 		t := MLXTensor{Name: f.prefix + source.Name, Shape: source.Shape, Values: source.Weights(), F32: strings.HasSuffix(source.Name, "A_log")}
+		if made.Folded() { // routers and norms take scales too
+			t.Values = made.Weights()
+		}
 		switch stack, ok := strings.CutSuffix(strings.TrimPrefix(kind, "ffn_"), "_exps"); {
 		case ok:
 			list = append(list, mlxStacks(block+f.experts, strings.Split(stack, "_"), made)...)

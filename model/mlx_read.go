@@ -30,6 +30,8 @@ func (c *Checkpoint) fromMLX() error {
 		block, stack, _ := strings.Cut(strings.Replace(name, ".experts.switch_glu.", ".switch_mlp.", 1), ".switch_mlp.")
 		switch short, inside := strings.CutPrefix(name, "model."); {
 		case !t.decodable():
+		case (name == "lm_head.scales" || name == "lm_head.biases") && c.tensors["lm_head.weight"].Name == "":
+			delete(c.tensors, name) // copies of the tied embedding's, which only mlx-vlm needs
 		case c.config.Arch == gpt2.name && inside:
 			if len(t.Shape) == 2 && t.compressed == nil { // which keeps rename from transposing it
 				t = assemble(t.Shape, t).tensor()

@@ -67,6 +67,7 @@ func mlxQwen(c *Checkpoint, _ *ordered.Object) error {
 }
 
 func mlxGemma3(c *Checkpoint, o *ordered.Object) error {
+	o.Set("rope_global_base_freq", c.config.RopeTheta) // mlx-vlm ignores rope_theta
 	o.Set("sliding_window_pattern", c.config.WindowEvery)
 	if c.config.SlidingWindow == 0 {
 		o.Set("sliding_window_pattern", 1)
@@ -133,12 +134,37 @@ func mlxQwen35(c *Checkpoint, o *ordered.Object) error {
 	}
 	rope.Set("rope_theta", v.RopeTheta)
 	rope.Set("partial_rotary_factor", v.json.rotated(0.25))
+	if rope.Get("mrope_section") == nil { // mlx-vlm requires it, although it has no effect on text
+		pairs := int(float64(v.HeadDim)*v.json.rotated(0.25)) / 2
+		rope.Set("mrope_section", []int{(pairs + 2) / 3, (pairs + 1) / 3, pairs / 3})
+	}
+	if rope.Get("rope_type") == nil && rope.Get("type") == nil {
+		rope.Set("rope_type", "default")
+	}
 	o.Remove("rope_scaling")
 	o.Set("rope_parameters", rope)
 	recurrent := v.keys["attention.recurrent_layers"].([]bool)
 	interval, ok := regular(v.Layers, func(b int) bool { return !recurrent[b] })
 	o.Set("full_attention_interval", interval)
+	*o = nestText(*o, v.family.names[0])
 	return notInMLX(c, !ok || interval > v.Layers, "layer_types without full attention at a regular distance")
+}
+
+// nestText moves the settings of a text model into text_config, as a multimodal checkpoint has them.
+// mlx-lm reads both forms of Qwen3.5's config.json, but mlx-vlm only this one.
+func nestText(text ordered.Object, modelType string) (outer ordered.Object) {
+	for _, m := range slices.Clone(text) {
+		switch m.Key {
+		case "architectures", "dtype", "torch_dtype":
+			outer.Set(m.Key, m.Value)
+			text.Remove(m.Key)
+		case "model_type", "tie_word_embeddings", "vocab_size", "bos_token_id", "eos_token_id", "pad_token_id":
+			outer.Set(m.Key, m.Value)
+		}
+	}
+	text.Set("model_type", modelType+"_text")
+	outer.Set("text_config", text)
+	return outer
 }
 
 func mlxGemma4(c *Checkpoint, o *ordered.Object) error {

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares the engine with mlx-lm on folders for MLX, in both directions.
+"""Compares the engine with mlx-lm and mlx-vlm on MLX models, in both directions.
 
     python bench/peers/check_mlx.py --paretopress bin/paretopress [CASE...]
     python bench/peers/check_mlx.py --paretopress bin/paretopress --folder FOLDER --text FILE
@@ -8,7 +8,8 @@ For a tiny random model of each case of check_converter.py, paretopress writes a
 width of bits, and mlx_lm.convert writes its presets. Both programs score all of them, and the
 sizes that paretopress gives for the presets must be those of mlx-lm's files. With --folder they
 score one window of that folder instead, and mlx-lm answers a question with it.
-`make check-mlx` installs mlx-lm and runs this.
+mlx-vlm, which LM Studio calls, must also give the engine's NLL for all that paretopress writes.
+`make check-mlx` installs both and runs this.
 """
 
 import argparse
@@ -28,6 +29,7 @@ from typing import Any
 import mlx.core as mx
 import mlx_lm
 from mlx import nn
+from mlx_vlm.utils import load_model as load_in_mlx_vlm
 
 BITS = [2, 3, 4, 5, 6, 8]
 GROUPS = [32, 64, 128]
@@ -55,8 +57,8 @@ class Scorer:
             raise RuntimeError(f"{' '.join(command)}: {done.stderr}")
         return json.loads(done.stdout)
 
-    def agree(self, label: str, folder: Path) -> bool:
-        """Prints the engine's NLL and how far mlx-lm's are from it."""
+    def agree(self, label: str, folder: Path, vlm: bool = True) -> bool:
+        """Prints the engine's NLL and how far those of mlx-lm and mlx-vlm are from it."""
         window = ["--text", self.text, "--seq-len", self.window, "--max-seqs", 1]
         ours = self.call("eval", folder, *window, "--numerics", "exact")["nll"]
         tokens = self.call("model", "tokens", folder, "--text", self.text)["ids"]
@@ -65,18 +67,25 @@ class Scorer:
         if settings.get("add_bos_token") or tokenizer.encode(""):  # as eval begins its windows
             tokens.insert(0, tokenizer.bos_token_id)
         ids = mx.array([tokens[: self.window]])
-
-        def difference() -> float:
-            logits = model(ids[:, :-1]).astype(mx.float32)
-            return float(nn.losses.cross_entropy(logits, ids[:, 1:]).mean()) - float(ours)
-
-        noise = difference()
-        model.set_dtype(mx.float32)
-        exact = difference()
-        ok = abs(exact) <= EXACT and abs(noise) <= NOISE
-        verdict = "" if ok else "  DIFFERS"
-        print(f"{label:24} NLL {ours:.5f}; mlx-lm {exact:+.1e}, in 16 bits {noise:+.1e}{verdict}")
+        models = {"mlx-lm": model}
+        if vlm:
+            models["mlx-vlm"] = load_in_mlx_vlm(folder).language_model
+        ok, line = True, f"{label:24} NLL {ours:.5f}"
+        for loader, loaded in models.items():
+            noise = nll(loaded, ids) - ours
+            loaded.set_dtype(mx.float32)
+            exact = nll(loaded, ids) - ours
+            ok &= abs(exact) <= EXACT and abs(noise) <= NOISE
+            line += f"; {loader} {exact:+.1e}, in 16 bits {noise:+.1e}"
+        print(line if ok else f"{line}  DIFFERS")
         return ok
+
+
+def nll(model: Any, ids: mx.array) -> float:
+    """Returns the mean NLL of the tokens after the first, in nats."""
+    output = model(ids[:, :-1])
+    logits = getattr(output, "logits", output).astype(mx.float32)  # mlx-vlm wraps them
+    return float(nn.losses.cross_entropy(logits, ids[:, 1:]).mean())
 
 
 def config(matrices: list[dict[str, Any]], bits: int, dtype: str) -> str:
@@ -109,7 +118,7 @@ def check_case(scorer: Scorer, name: str, source: Path) -> bool:
         with contextlib.redirect_stdout(io.StringIO()):
             mlx_lm.convert(str(whole), str(out), quantize=True, q_group_size=64, **options)
         shutil.copy(whole / "tokenizer_config.json", out)  # convert loses add_bos_token
-        ok &= scorer.agree(f"{name}, its {preset}", out)
+        ok &= scorer.agree(f"{name}, its {preset}", out, vlm=False)
         command = [scorer.binary, "run", str(source), "--size", preset, "--text", "none"]
         said = subprocess.run(command, capture_output=True, text=True, check=False).stderr
         size = re.search(r"size +([\d.]+)(kB|MB)", said)
