@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/paretopress/paretopress/internal/modeltest"
@@ -38,35 +37,24 @@ func TestDeltaNetSameBits(t *testing.T) {
 	}
 }
 
-// TestJoinedDeltaNet computes a file in which llama.cpp's converter has joined the modules.
-func TestJoinedDeltaNet(t *testing.T) {
-	c := modeltest.ConvertedFamilies()["qwen3_5"]
+// TestJoinedModules computes a file in which llama.cpp's converter has joined the modules of delta
+// nets and fused the experts.
+func TestJoinedModules(t *testing.T) {
+	c := modeltest.ConvertedFamilies()["qwen3_5_moe"]
 	apart, ck := loadMixture(t, c, Options{})
-	var tensors []gguf.Tensor
-	data := func(name string) []byte {
-		r, err := ck.StoredBytes(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		b, _ := io.ReadAll(r) // from memory
-		return b
-	}
-	for _, x := range ck.Parts()[0].Tensors {
-		if x.Data = data(x.Name); strings.Contains(x.Name, ".attn_gate.") || strings.Contains(x.Name, ".ssm_alpha.") {
-			continue
-		}
-		for _, join := range [][3]string{{"attn_qkv", "attn_gate", "attn_qkv_gate"}, {"ssm_beta", "ssm_alpha", "ssm_beta_alpha"}} {
-			if block, ok := strings.CutSuffix(x.Name, join[0]+".weight"); ok {
-				x.Name, x.Data = block+join[2]+".weight", slices.Concat(x.Data, data(block+join[1]+".weight"))
-				x.Shape = []int{len(x.Data) / 2 / x.Shape[1], x.Shape[1]}
+	file := modeltest.EditGGUF(t, gguf.Header(ck.Parts()[0].Metadata, nil), func(tensors []gguf.Tensor) []gguf.Tensor {
+		for _, x := range ck.Parts()[0].Tensors {
+			r, err := ck.StoredBytes(x.Name)
+			if err != nil {
+				t.Fatal(err)
 			}
+			x.Data, _ = io.ReadAll(r) // from memory
+			tensors = append(tensors, x)
 		}
-		tensors = append(tensors, x)
-	}
-	file := gguf.Header(ck.Parts()[0].Metadata, tensors)
-	for _, x := range tensors {
-		file = slices.Concat(file, x.Data, make([]byte, gguf.Padded(x.Bytes())-x.Bytes()))
-	}
+		tensors = modeltest.Join("attn_qkv_gate", "attn_qkv", "attn_gate")(tensors)
+		tensors = modeltest.Join("ssm_beta_alpha", "ssm_beta", "ssm_alpha")(tensors)
+		return modeltest.Join("ffn_gate_up_exps", "ffn_gate_exps", "ffn_up_exps")(tensors)
+	})
 	path := filepath.Join(t.TempDir(), "m.gguf")
 	if err := os.WriteFile(path, file, 0o644); err != nil {
 		t.Fatal(err)
@@ -82,9 +70,17 @@ func TestJoinedDeltaNet(t *testing.T) {
 	}
 	defer joined.Close()
 	want, got := gradientsOf(t, apart, [][]int32{c.Tokens}), gradientsOf(t, joined, [][]int32{c.Tokens})
-	last := "blk.2." // before it, the gradient of the input is summed in another order
-	if !slices.Equal(got[last+"ssm_beta_alpha.weight"], slices.Concat(want[last+"ssm_beta.weight"], want[last+"ssm_alpha.weight"])) ||
-		!slices.Equal(got[last+"attn_qkv_gate.weight"], slices.Concat(want[last+"attn_qkv.weight"], want[last+"attn_gate.weight"])) {
-		t.Error("the joined modules have other gradients")
+	for name, parts := range map[string][]string{
+		"ssm_beta_alpha": {"ssm_beta", "ssm_alpha"}, "attn_qkv_gate": {"attn_qkv", "attn_gate"},
+		"ffn_down_exps": {"ffn_down_exps"}, "ffn_up_shexp": {"ffn_up_shexp"},
+	} {
+		var whole []float32
+		for _, part := range parts {
+			whole = append(whole, want["blk.0."+part+".weight"]...)
+		}
+		tolerance := 1e-4 * slices.Max(whole) // the gradients of inputs are summed in another order
+		if !slices.EqualFunc(got["blk.0."+name+".weight"], whole, func(x, y float32) bool { return max(x-y, y-x) <= tolerance }) {
+			t.Errorf("%s has other gradients than %v", name, parts)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/model/gguf"
 )
 
 // dropFP8Scales removes the scales of the matrices that were FP8 in the source and have another type
@@ -14,8 +15,11 @@ func dropFP8Scales(ck *model.Checkpoint, parts ...*file) {
 	for _, part := range parts {
 		for _, t := range part.tensors {
 			source, err := ck.Tensor(t.unit)
-			if err == nil && source.FP8Scale() != "" && t.kind != packed.F8E4M3 {
-				stale[source.FP8Scale()] = true
+			if err != nil || t.kind == packed.F8E4M3 {
+				continue
+			}
+			for _, name := range source.FP8Scales() {
+				stale[name] = true
 			}
 		}
 	}
@@ -29,7 +33,7 @@ func dropFP8Scales(ck *model.Checkpoint, parts ...*file) {
 	}
 	if len(parts) > 1 {
 		for _, part := range parts {
-			part.meta.Set("split.tensors.count", int32(count))
+			part.meta.Set(gguf.KeySplitTensors, int32(count))
 		}
 	}
 }

@@ -43,7 +43,7 @@ func TestFP8Source(t *testing.T) {
 		scales []float32
 	}{
 		"model.layers.0.mlp.down_proj": {modeltest.NewGGUF(llama), "blk.0.ffn_down", []float32{0.25}},
-		experts + ".weight":            {modeltest.KnownMixture(), experts, []float32{0.25, 2, 1, 3}},
+		experts + ".weight":            {modeltest.KnownMixture(), experts, []float32{0.25, 3}},
 	} {
 		source, dir := withFP8(t, test.file, test.module, test.scales), t.TempDir()
 		ck := openForMLX(t, source)
@@ -70,5 +70,5 @@ func TestFP8Source(t *testing.T) {
 
 func TestFP8ScaleOfAnotherShape(t *testing.T) {
 	_, err := model.OpenAny(withFP8(t, modeltest.KnownMixture(), "blk.0.ffn_up_exps", []float32{1, 2, 3}))
-	require.ErrorContains(t, err, "blk.0.ffn_up_exps.scale has type f32 and shape [3], want 4 factors")
+	require.ErrorContains(t, err, "blk.0.ffn_up_exps.scale has type f32 and shape [3], want 2 factors")
 }

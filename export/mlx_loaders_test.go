@@ -36,7 +36,6 @@ func TestMLXNestsQwen35(t *testing.T) {
 }
 
 func TestMLXTiedHeadOfGemma3(t *testing.T) {
-	const embedding = "model.embed_tokens"
 	ck := openForMLX(t, mlxSources(t)["gemma3"])
 	l, err := level.Parse("rtn-6b-g32-bf16")
 	require.NoError(t, err)
@@ -44,11 +43,11 @@ func TestMLXTiedHeadOfGemma3(t *testing.T) {
 	w, err := l.Build(make([]float32, c.Vocab*c.Hidden), c.Vocab, c.Hidden, nil)
 	require.NoError(t, err)
 	dir := filepath.Join(t.TempDir(), "mlx")
-	_, err = MLX(dir, ck, model.Variant{embedding: {Name: l.String(), Weights: w}}, MLXOptions{ShardBytes: 200_000})
+	_, err = MLX(dir, ck, model.Variant{c.EmbeddingUnit(): {Name: l.String(), Weights: w}}, MLXOptions{ShardBytes: 200_000})
 	require.NoError(t, err)
 
 	quantization := objectIn(t, dir, "config.json", "quantization")
-	require.Equal(t, quantization[embedding], quantization["lm_head"])
+	require.Equal(t, quantization["model.embed_tokens"], quantization["lm_head"])
 	files := objectIn(t, dir, "model.safetensors.index.json", "weight_map")
 	require.Equal(t, tiedHeadFile, files["lm_head.scales"])
 	require.Equal(t, tiedHeadFile, files["lm_head.biases"])
@@ -81,4 +80,16 @@ func TestMLXOfFoldedModel(t *testing.T) {
 			require.InDelta(t, x, model.Decode(got.Weights()).Data[3], float64(max(1, x, -x))/128, "%s: %s", family, name)
 		}
 	}
+}
+
+func TestMLXGraniteNeedsNoEmbeddingMultiplier(t *testing.T) {
+	ck, dir := openForMLX(t, modeltest.ConvertedFamilies()["granitemoe"].Folder(t)), filepath.Join(t.TempDir(), "mlx")
+	_, err := MLX(dir, ck, nil, MLXOptions{})
+	require.NoError(t, err)
+	source, _ := ck.Config().Structure()
+	got, _ := openForMLX(t, dir).Config().Structure()
+	require.EqualValues(t, 12, source.EmbeddingScale)
+	require.EqualValues(t, 1, got.EmbeddingScale)
+	require.InEpsilon(t, source.ResidualScale/12, got.ResidualScale, 1e-6)
+	require.InEpsilon(t, source.NormEps/144, got.NormEps, 1e-6)
 }

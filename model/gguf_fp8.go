@@ -76,9 +76,15 @@ func factorsOf(scale gguf.Tensor) []float32 {
 	return factors
 }
 
-// FP8Scale returns the name of the GGUF tensor that holds the scale of an FP8 matrix, or "" if there
-// is none. DecodeRows applies the scale, so a file with the decoded values must leave that tensor out.
-func (t Tensor) FP8Scale() string { return t.scaleName }
+// FP8Scales returns the names of the tensors that belong to a scaled FP8 matrix in a GGUF file, which
+// a file with the decoded values must leave out: the scale that DecodeRows applies,
+// and the optional scale of the inputs. It returns nil for other tensors.
+func (t Tensor) FP8Scales() []string {
+	if t.scaleName == "" {
+		return nil
+	}
+	return []string{t.scaleName, strings.TrimSuffix(t.scaleName, scaleSuffix) + ".input_scale"}
+}
 
 // withoutScales returns the tensors that make up the model. It leaves out the scales that are part
 // of an FP8 matrix, and those that only a runtime reads.

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -85,13 +86,22 @@ func mlxGPT2(c *Checkpoint, o *ordered.Object) error {
 func (v *converter) spell(o *ordered.Object, pairs ...string) {
 	for pair := range slices.Chunk(pairs, 2) {
 		value, ok := v.keys[pair[1]]
-		if x, float := value.(float64); float && x == math.Trunc(x) { // transformers, which loads the tokenizer, refuses 30 for 30.0
-			value = json.Number(fmt.Sprintf("%.1f", x))
+		if x, float := value.(float64); float {
+			value = pythonFloat(x)
 		}
 		if ok {
 			o.Set(pair[0], value)
 		}
 	}
+}
+
+// pythonFloat returns a JSON value that Python reads as a float. transformers, which loads the
+// tokenizer, refuses 30 where it expects 30.0.
+func pythonFloat(x float64) any {
+	if x == math.Trunc(x) {
+		return json.Number(fmt.Sprintf("%.1f", x))
+	}
+	return x
 }
 
 // mlxMixture sets the members that the older mixtures share. count names the number of experts.
@@ -108,6 +118,13 @@ func mlxMixture(c *Checkpoint, o *ordered.Object, count string) error {
 func mlxGranite(c *Checkpoint, o *ordered.Object) error {
 	o.Set("attention_bias", false)
 	c.converted.spell(o, "attention_multiplier", "attention.scale", "embedding_multiplier", "embedding_scale", "residual_multiplier", "residual_scale", "logits_scaling", "logit_scale")
+	// mlx-vlm 0.8.6 applies embedding_multiplier to the prompt but not to generated tokens. Only RMS
+	// norms read the residual stream, so dividing all of it by the multiplier gives an equal model.
+	if s, _ := c.config.Structure(); s.EmbeddingScale > 0 && s.EmbeddingScale != 1 {
+		o.Set("embedding_multiplier", pythonFloat(1))
+		o.Set("residual_multiplier", pythonFloat(cmp.Or(s.ResidualScale, 1)/s.EmbeddingScale))
+		o.Set("rms_norm_eps", s.NormEps/(s.EmbeddingScale*s.EmbeddingScale))
+	}
 	return mlxMixtral(c, o)
 }
 

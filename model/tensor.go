@@ -23,7 +23,7 @@ type Tensor struct {
 
 	rotation int // see [Tensor.Rotation]
 
-	scaleName string    // see [Tensor.FP8Scale]
+	scaleName string    // see [Tensor.FP8Scales]
 	factors   []float32 // the values of that scale, one for each matrix of a stack
 
 	compressed several // if not nil, the weights are stored in several arrays and kind is notDecoded

@@ -116,7 +116,9 @@ func checkRounded(source *model.Checkpoint, path string, levels level.Assignment
 	scales := map[string]bool{} // the new values of FP8 matrices include these
 	for unit := range levels {
 		if t, err := source.Tensor(unit); err == nil {
-			scales[t.FP8Scale()] = true
+			for _, name := range t.FP8Scales() {
+				scales[name] = true
+			}
 		}
 	}
 	return checkTensors(source, path, func(t gguf.Tensor) (io.Reader, error) {

@@ -32,7 +32,7 @@ func (s *Server) Memory(a MemoryArgs, out *MemoryUse) error {
 	ints(&mp)[at.loading] = mapped
 	m := c.LoadModel(a.Path, mp)
 	if m == 0 {
-		return errors.New("llama.cpp cannot load the model" + said())
+		return loadError()
 	}
 	defer c.FreeModel(m)
 	p := c.CtxParams()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"runtime"
 	"slices"
 	"unsafe"
@@ -57,10 +58,22 @@ func loadModel(a LoadArgs, d device, cpu *computer) (*loaded, error) {
 	m := &loaded{exact: a.Exact, weights: map[string][]tensor{}, cpu: cpu, beforeGELU: map[string]bool{}}
 	m.threads = threadLimit{most: a.Threads, adapts: a.FreeCoresOnly}
 	if m.model = c.LoadModel(a.Path, p); m.model == 0 {
-		return nil, errors.New("llama.cpp cannot load the model" + said())
+		return nil, loadError()
 	}
 	m.words = int(c.Words(c.Vocab(m.model)))
 	return m, m.find(a.Names)
+}
+
+// newerFile matches what llama.cpp says about a file that a later version of its converter wrote.
+var newerFile = regexp.MustCompile(`tensor '.*' not found|missing tensor|wrong number of tensors|invalid ggml type|unknown (?:model arch|pre-tok)`)
+
+// loadError returns the error for a model that llama.cpp has just refused.
+func loadError() error {
+	reason := said()
+	if newerFile.MatchString(reason) {
+		reason += fmt.Sprintf("; if the file needs a later version than %s, %s", c.Version(), UseRelease)
+	}
+	return errors.New("llama.cpp cannot load the model" + reason)
 }
 
 // find runs a few tokens and notes which of the named tensors the graph reads.
