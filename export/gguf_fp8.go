@@ -37,3 +37,12 @@ func dropFP8Scales(ck *model.Checkpoint, parts ...*file) {
 		}
 	}
 }
+
+// fp8Notes returns a note if some matrices of a file keep the source's type F8_E4M3.
+func (f *file) fp8Notes() []string {
+	if !slices.ContainsFunc(f.tensors, func(t *tensor) bool { return t.kind == packed.F8E4M3 }) {
+		return nil
+	}
+	return []string{"Some matrices keep the source's type F8_E4M3, which only recent versions of llama.cpp load (0.7.0 does not). " +
+		"To avoid it, start from the Hugging Face checkpoint, or convert that with --fp8-as-q8."}
+}

@@ -113,6 +113,7 @@ func sourceParts(ck *model.Checkpoint, changes map[string]change, o GGUFOptions)
 		return nil, fmt.Errorf("export: %s is not a matrix of the model with a tensor of its own", unit)
 	}
 	dropFP8Scales(ck, parts...)
+	parts[0].warnings = append(parts[0].warnings, whole.fp8Notes()...)
 	if ck.GGUFPath() == "" {
 		parts[0].meta, parts[0].blind = nil, ck.Pictures()
 		if err := parts[0].convertKeys(ck, o.Name); err != nil {

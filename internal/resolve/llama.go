@@ -116,6 +116,19 @@ func (rs *Resolver) CheckLlama(ctx context.Context, job jobs.Run, ck *model.Chec
 	return nil
 }
 
+// checkRotatedFile refuses to score a rotated file with a llama.cpp that is too old for it. The
+// evaluator would notice that only after it has loaded the teacher, which can take minutes.
+func (rs *Resolver) checkRotatedFile(ctx context.Context, ref, evaluatorName string) error {
+	if evaluatorName != llama.Name {
+		return nil
+	}
+	ck, err := rs.OpenAny(ctx, ref)
+	if err != nil || !ck.Rotated() {
+		return nil // scoring reports a model that does not open
+	}
+	return llama.CheckRotation(ctx, rs.LlamaOptions())
+}
+
 // CheckEvaluator returns an error for an evaluator that there is not; empty is the one that fits.
 func CheckEvaluator(name string) error {
 	if name != "" && name != evaluator.Engine && name != llama.Name {

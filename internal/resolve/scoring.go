@@ -35,6 +35,9 @@ func (rs *Resolver) CompleteScoring(ctx context.Context, in *score.Input, shorte
 	if err := rs.inspectScored(ctx, in.Model); err != nil {
 		return err
 	}
+	if err := rs.checkRotatedFile(ctx, in.Model, in.Evaluator); err != nil {
+		return err
+	}
 	if shorten {
 		in.SeqLen, err = rs.Within(ctx, in.Model, in.SeqLen)
 	}
