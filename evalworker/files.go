@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -172,6 +173,7 @@ func WroteBefore(path string, job jobs.Run) bool {
 // check are the run's, since its model is loaded already.
 func (w *Workbench) writeFile(ctx context.Context, job jobs.Run, in ExportInput, report Reporter) (trial *writer.Trial, err error) {
 	in.Format, in.Force, in.OfRun, in.MaxWindows, in.Numerics = job.Runtime().Format, true, true, score.CheckWindows, job.Numerics
+	in.Split = oneFile
 	if in.Format == FormatHuggingFace {
 		in.Runtime = job.Deployable
 	}
@@ -185,3 +187,7 @@ func (w *Workbench) writeFile(ctx context.Context, job jobs.Run, in ExportInput,
 	})
 	return trial, err
 }
+
+// oneFile is a limit for the parts of a GGUF file that no model reaches. A run refers to a model by
+// one path, but without a limit a listed model would be written in as many parts as its source.
+const oneFile = math.MaxInt64

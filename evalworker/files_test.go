@@ -6,11 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/paretopress/paretopress/evalworker/runtest"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/model/gguf"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -106,4 +109,19 @@ func TestFrontSoFar(t *testing.T) {
 	if err != nil || !sofar.Partial || sofar.Candidates != whole.Candidates || len(sofar.Points) == 0 || sofar.Dense != nil {
 		t.Errorf("%+v, %v", sofar, err)
 	}
+}
+
+func TestSplitSourceGivesOneFile(t *testing.T) {
+	prefix := filepath.Join(t.TempDir(), "moe")
+	for i, part := range modeltest.KnownMixture().Parts(2) {
+		runtest.WriteFile(t, gguf.PartName(prefix, i, 2), part.Bytes())
+	}
+	folder := runtest.NewFolder(t, gguf.PartName(prefix, 0, 2), func(j *jobs.Run) {
+		refined(j)
+		j.QuantMethod, j.Refine = jobs.QuantRTN, jobs.RefineNone
+	})
+	runtest.Run(t, folder, Options{Threads: 1})
+	g, err := gguf.Parse(fileOf(t, folder))
+	require.NoError(t, err)
+	require.False(t, g.Has(gguf.KeySplitCount))
 }

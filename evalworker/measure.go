@@ -58,7 +58,7 @@ func (g *scorer) runCommand(ctx context.Context, t *pendingTrial) (err error) {
 		x.Bank = b.Dir()
 	}
 	x.Write = func(path string) error {
-		in := writer.Input{Format: job.Runtime().Format, Runtime: job.Deployable, Out: path}
+		in := writer.Input{Format: job.Runtime().Format, Runtime: job.Deployable, Out: path, Split: oneFile}
 		return writer.Draft(ctx, &writer.Subject{Slot: g.slot, Levels: t.levels, Bank: b}, in)
 	}
 	t.score.Numbers, err = fitness.Measure(ctx, line, x)
