@@ -131,11 +131,11 @@ var tests = map[string][]string{
 	"evalworker/drafts":          {"internal/modeltest"},
 	"evalworker/check":           {"internal/modeltest"},
 	"evalworker/builder":         {"internal/modeltest"},
-	"evalworker/importer":        {"evalworker", "evalworker/evaluator", "evalworker/runtest", "evalworker/score", "export", "internal/float16", "internal/jobs", "internal/modeltest", "space"},
+	"evalworker/importer":        {"model/gguf", "evalworker", "evalworker/evaluator", "evalworker/runtest", "evalworker/score", "export", "internal/float16", "internal/jobs", "internal/modeltest", "space"},
 	"evalworker/speed":           {"internal/modeltest"},
 	"evalworker/writer":          {"internal/modeltest"},
 	"evalworker/selftext":        {"internal/modeltest", "model"},
-	"evalworker":                 {"engine", "evalworker/selftext", "evalworker/evaluator/llama", "evalworker/runtest", "evalworker/training/trainingtest", "internal/generaltext", "internal/hub/hubtest", "internal/kernel", "internal/llama/llamatest", "internal/modeltest", "internal/obs", "internal/packed", "model/imatrix", "nas", "sparseft"},
+	"evalworker":                 {"model/gguf", "engine", "evalworker/selftext", "evalworker/evaluator/llama", "evalworker/runtest", "evalworker/training/trainingtest", "internal/generaltext", "internal/hub/hubtest", "internal/kernel", "internal/llama/llamatest", "internal/modeltest", "internal/obs", "internal/packed", "model/imatrix", "nas", "sparseft"},
 	"space":                      {"internal/modeltest"},
 	"workflows":                  {"internal/jobs", "workflows/flowtest"},
 	"export":                     {"engine", "prune", "quant", "internal/builtin", "internal/modeltest"}, // to evaluate the exported files
