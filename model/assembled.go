@@ -44,7 +44,8 @@ func (t Tensor) storedAs() packed.GGMLType {
 		return t.kind
 	case *assembled:
 		return a.kind
-	case affine, mlxGroups: // what is read back of a folder for MLX must equal what was written
+	}
+	if t.needsFloat32() {
 		return packed.F32
 	}
 	return packed.BF16

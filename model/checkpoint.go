@@ -43,6 +43,8 @@ type Checkpoint struct {
 	leftover  string   // first tensor of an adapter among the weights; empty: none
 	lost      []string // see Omissions
 
+	mainFilesOnly bool // An MTP head in a file of its own is not read: see ForDigest.
+
 	converted  *converter  // that has made the tensors of a folder's; nil: none has
 	generation *Generation // replaces what the files say; nil: nothing does
 

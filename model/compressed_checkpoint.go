@@ -23,6 +23,14 @@ type quantizationJSON struct {
 	Transform map[string]any            `json:"transform_config"`
 	Block     []int                     `json:"weight_block_size"` // of methodFP8
 	Groups    map[string]quantGroupJSON `json:"config_groups"`
+	Algorithm string                    `json:"quant_algo"` // of methodModelOpt
+
+	// These name the layout of GPTQ and AWQ. Other methods have values of other types here.
+	Version          any    `json:"version"`
+	Format           any    `json:"format"`
+	Backend          any    `json:"backend"`
+	CheckpointFormat string `json:"checkpoint_format"`
+	Marlin           bool   `json:"is_marlin_format"`
 }
 
 // bitsandbytes is a method with tensors of its own: see bnb4.
@@ -44,7 +52,8 @@ type quantGroupJSON struct {
 // parseQuantization parses a quantization_config, and returns nil if there is none. The
 // quantization_status does not matter, since the tensors say how they are stored. It supports the
 // library's formats with weights of 4 or 8 bits in groups, rows or whole tensors (pack-quantized,
-// int-quantized, float-quantized), FP8 with scales for blocks, and the 4 bits of bitsandbytes.
+// int-quantized, float-quantized), FP8 with scales for blocks, the 4 bits of bitsandbytes, GPTQ,
+// AWQ and ModelOpt.
 //
 // https://github.com/vllm-project/compressed-tensors
 func parseQuantization(data json.RawMessage) (*quantizationJSON, error) {
@@ -52,7 +61,12 @@ func parseQuantization(data json.RawMessage) (*quantizationJSON, error) {
 		return nil, nil
 	}
 	q := &quantizationJSON{}
-	if err := json.Unmarshal(data, q); err != nil {
+	err := json.Unmarshal(data, q)
+	if q.Method == methodModelOpt || q.Method == "" && q.Algorithm != "" {
+		q.Method = methodModelOpt // Its other keys have types of their own, and none is needed.
+		return q, q.checkModelOpt()
+	}
+	if err != nil {
 		return nil, fault.Malformed("quantization_config: %v", err)
 	}
 	given := func(r json.RawMessage) bool { return len(r) > 0 && string(r) != "null" }
@@ -60,6 +74,8 @@ func parseQuantization(data json.RawMessage) (*quantizationJSON, error) {
 		return q, nil
 	}
 	switch {
+	case q.Method == methodGPTQ || q.Method == methodAWQ:
+		return q, q.checkGPTQ()
 	case q.Method == methodFP8 && q.Block != nil && (len(q.Block) != 2 || slices.Min(q.Block) < 1 || slices.Max(q.Block) > maxWidth):
 		return nil, fault.Malformed("weight_block_size is %v, want a number of rows and one of columns", q.Block)
 	case q.Method == methodFP8:
@@ -69,7 +85,7 @@ func parseQuantization(data json.RawMessage) (*quantizationJSON, error) {
 	case q.Method == "" && q.Bits > 0 && q.GroupSize > 0:
 		return nil, nil // see unpackMLX
 	case q.Method != "compressed-tensors":
-		return nil, advise(fault.Unsupported("quantization_config of method %q", q.Method), "give the model in F32, F16, BF16 or FP8, as GGUF, in compressed-tensors or in the 4 bits of bitsandbytes (if its weights are such numbers, remove quantization_config from config.json)")
+		return nil, advise(fault.Unsupported("quantization_config of method %q", q.Method), "give the model in F32, F16, BF16 or FP8, as GGUF, in compressed-tensors, GPTQ, AWQ or the 4 bits of bitsandbytes (if its weights are such numbers, remove quantization_config from config.json)")
 	case q.KVCache.check() != nil:
 		return nil, q.KVCache.check()
 	case q.Sparsity.Format != "" && q.Sparsity.Format != "dense":
@@ -113,17 +129,24 @@ func (c *Checkpoint) decompress(config []byte) error {
 		return fault.Malformed("%v", err)
 	}
 	q, err := parseQuantization(j.Quantization)
+	if err == nil && q == nil && c.scaledByModelOpt() {
+		return c.decompressModelOpt()
+	}
 	if err != nil && c.plain() || err == nil && q == nil {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if q.Method == bitsandbytes {
+	switch q.Method {
+	case bitsandbytes:
 		return c.decompress4bit()
-	}
-	if q.Method == methodFP8 {
+	case methodFP8:
 		return c.decompressFP8(q.Block)
+	case methodGPTQ, methodAWQ:
+		return c.decompressGPTQ(q)
+	case methodModelOpt:
+		return c.decompressModelOpt()
 	}
 	if q.KVCache != nil {
 		if err := c.takeCache(); err != nil {
@@ -154,6 +177,13 @@ func (c *Checkpoint) decompress(config []byte) error {
 		}
 	}
 	return c.findInputs(q)
+}
+
+// remove takes a tensor out of the checkpoint. The result has no name if there is no such tensor.
+func (c *Checkpoint) remove(name string) Tensor {
+	t := c.tensors[name]
+	delete(c.tensors, name)
+	return t
 }
 
 // plain reports whether the files have every tensor of the model as floating-point numbers.

@@ -146,7 +146,9 @@ func TestCompressedTensorsRefuses(t *testing.T) {
 
 func TestQuantizationConfig(t *testing.T) {
 	for config, want := range map[string]string{
-		`{"quant_method":"gptq"}`: `method "gptq"`,
+		`{"quant_method":"aqlm"}`:                              `method "aqlm"`,
+		`{"quant_method":"awq","version":"GEMV"}`:              `layout "gemv"`,
+		`{"quant_method":"gptq","checkpoint_format":"marlin"}`: `layout "marlin"`,
 		`{"quant_method":"compressed-tensors","quantization_status":"compressed","kv_cache_scheme":{"num_bits":8,"type":"int"}}`:                                      "kv_cache_scheme of type int",
 		`{"quant_method":"compressed-tensors","quantization_status":"compressed","sparsity_config":{"format":"sparse-bitmask"}}`:                                      "sparse-bitmask",
 		`{"quant_method":"compressed-tensors","quantization_status":"compressed","transform_config":{"config_groups":{}}}`:                                            "transform_config",

@@ -71,7 +71,7 @@ var badConfigs = []struct {
 	{`"model_type":""`, `no model_type`, ErrMalformed},
 	{`"architectures":["LlamaForSequenceClassification"]`, `model class "LlamaForSequenceClassification"`, ErrUnsupported},
 	{`"num_local_experts":8`, `mixture of experts`, ErrUnsupported},
-	{`"quantization_config":{"quant_method":"gptq"}`, `quantization_config`, ErrUnsupported},
+	{`"quantization_config":{"quant_method":"aqlm"}`, `quantization_config`, ErrUnsupported},
 	{`"hidden_act":"gelu"`, `hidden_act "gelu"`, ErrUnsupported},
 	{`"mlp_bias":true`, `mlp_bias`, ErrUnsupported},
 	{`"partial_rotary_factor":0.5`, `partial_rotary_factor`, ErrUnsupported},

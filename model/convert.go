@@ -55,7 +55,7 @@ func (f *conversion) run(config []byte, stored map[string]Tensor) (*converter, e
 	v.columns = map[string]int{}
 	for _, t := range stored {
 		a, stack := t.compressed.(*assembled) // of gate and up
-		v.exact = v.exact || t.quantizedByMLX() || stack && len(t.Shape) == 3 && a.kind == packed.F32
+		v.exact = v.exact || t.needsFloat32() || stack && len(t.Shape) == 3 && a.kind == packed.F32
 	}
 	v.json.Tie = f.tied
 	if v.read(&v.json); v.err != nil {
@@ -113,7 +113,7 @@ func (f *conversion) parse(config []byte) (configJSON, Config, error) {
 	return v.json, c, err
 }
 
-// convertAll converts the tensors of a folder, and fails if any of them has no place in the model.
+// convertAll converts the tensors of a folder, and checks those that have no place in the model.
 func (c *Checkpoint) convertAll(f *conversion, config []byte) (*converter, error) {
 	v, err := f.run(config, c.tensors)
 	if err != nil {
@@ -124,10 +124,10 @@ func (c *Checkpoint) convertAll(f *conversion, config []byte) (*converter, error
 	}
 	maps.DeleteFunc(v.unused, func(name string, _ Tensor) bool { return endsInAny(name, unread) })
 	odd := slices.Sorted(maps.Keys(v.unused))
-	if len(odd) > 0 && mtpTensor.MatchString(odd[0]) {
-		return nil, fault.Malformed("tensor %s is not part of a complete head of this architecture", odd[0])
+	if i := slices.IndexFunc(odd, mtpTensor.MatchString); i >= 0 {
+		return nil, fault.Malformed("tensor %s is not part of a complete head of this architecture", odd[i])
 	}
-	return v, c.oddTensors(odd)
+	return v, c.leaveOutExtras(odd)
 }
 
 // convert replaces the tensors of a folder by the tensors of its GGUF file.

@@ -29,7 +29,7 @@ type converter struct {
 
 	keys    map[string]any    // what set was given
 	origins map[string]Tensor // what put was given, by the name in the file
-	exact   bool              // all matrices are F32, since MLX has quantized some
+	exact   bool              // all matrices are F32, since some must be: see needsFloat32
 
 	lost []string // see Checkpoint.Warnings
 	err  error

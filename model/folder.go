@@ -16,8 +16,14 @@ import (
 
 // openFolder opens a model in Hugging Face's layout; with listed, also one that is converted to a
 // list of matrices. Errors refer to the folder as ref.
-func openFolder(open source, glob func(pattern string) []string, ref string, listed bool) (_ *Checkpoint, err error) {
-	c := &Checkpoint{ref: ref, tensors: map[string]Tensor{}, folder: open, glob: glob}
+func openFolder(open source, glob func(pattern string) []string, ref string, listed bool) (*Checkpoint, error) {
+	return (&Checkpoint{ref: ref, folder: open, glob: glob}).readFolder(listed)
+}
+
+// readFolder completes a checkpoint that knows only where its files are.
+func (c *Checkpoint) readFolder(listed bool) (_ *Checkpoint, err error) {
+	open, glob, ref := c.folder, c.glob, c.ref
+	c.tensors = map[string]Tensor{}
 	defer func() {
 		if err = adviseFolder(err, ref); err != nil {
 			err = errors.Join(err, release(c.files))

@@ -62,6 +62,10 @@ func (c *Checkpoint) whyNoMTP(f *conversion) string {
 
 // takeMTPFile reads an MTP head from a file that no index lists, such as mtp.safetensors.
 func (c *Checkpoint) takeMTPFile(take source, f *conversion) error {
+	if c.mainFilesOnly {
+		c.noteLostMTP("the run was started by a version that did not read the head's file, and a run with a new --name keeps it")
+		return nil
+	}
 	for _, pattern := range []string{safetensors.MTPFiles, "*/" + safetensors.MTPFiles, "mtp/*.safetensors"} {
 		for _, name := range c.glob(pattern) {
 			taken := slices.ContainsFunc(c.files, func(f *file) bool { return filepath.Base(f.name) == name })

@@ -48,6 +48,18 @@ func (f *folder) prefixOf(part string) string {
 	return f.prefix
 }
 
+// toGGML returns ggml's name of a stored tensor, or "" if it has none. The parts that bitsandbytes
+// stores below a weight, such as x.weight.absmax, follow that weight.
+func (f *folder) toGGML(stored string) string {
+	stored = strings.TrimPrefix(stored, f.prefix)
+	if module, part, ok := strings.Cut(stored, weightSuffix+"."); ok {
+		if weight := f.names.toGGML(module + weightSuffix); weight != "" {
+			return weight + "." + part
+		}
+	}
+	return f.names.toGGML(stored)
+}
+
 // LikeLlama reports whether folders of the architecture name their tensors as Llama does.
 func (c Config) LikeLlama() bool { return c.family().names == &llamaNames }
 
@@ -59,12 +71,13 @@ func (c *Checkpoint) rename() {
 	}
 	tensors := map[string]Tensor{}
 	for stored, t := range c.tensors {
-		name := f.names.toGGML(strings.TrimPrefix(stored, f.prefix))
+		name := f.toGGML(stored)
 		switch {
 		case name == "" && endsInAny(stored, f.unread):
 			continue
 		case name == "":
 			name = stored // to be refused by its name
+		case !strings.HasSuffix(name, weightSuffix): // Biases and quantization scales stay as they are.
 		case f.transposed && len(t.Shape) == 2 && strings.HasPrefix(name, "blk.") && t.kind.Known() && t.kind.Block() == 1:
 			t.compressed = transposed{t.kind, t.data, t.Shape[1], t.Shape[0]}
 			t.Shape, t.kind, t.data = []int{t.Shape[1], t.Shape[0]}, notDecoded, nil

@@ -30,6 +30,8 @@ func (c *Checkpoint) takeWeights(take source, ref string) error {
 	}
 	shards, err := c.readIndex()
 	switch {
+	case single && c.mainFilesOnly:
+		return nil
 	case single && shards[weightsFile] == nil: // an index would be left over from another model
 		return nil
 	case single:

@@ -64,7 +64,8 @@ func missingIn(tensors map[string]Tensor, name string, head bool) error {
 	_, packed := tensors[strings.TrimSuffix(name, ".weight")+".qweight"]
 	switch {
 	case packed:
-		return advise(fault.Unsupported("tensor %s is packed by GPTQ or AWQ", name), giveOriginal)
+		return advise(fault.Unsupported("tensor %s is packed by GPTQ or AWQ, but config.json does not say so", name),
+			"add its quantization_config with quant_method, bits and group_size, or "+giveOriginal)
 	case head:
 		return advise(err, "if the head is the embedding, set tie_word_embeddings to true in config.json; otherwise save the model again from AutoModelForCausalLM")
 	}

@@ -101,10 +101,11 @@ func (w mlxGroups) tensor(cols int) (Tensor, error) {
 	return t, nil
 }
 
-// quantizedByMLX reports whether a tensor is a result of [mlxGroups.tensor].
-func (t Tensor) quantizedByMLX() bool {
+// needsFloat32 reports whether a tensor is quantized to values that a conversion must not round to
+// bfloat16. That would move them off their grid, and can change which experts a token passes.
+func (t Tensor) needsFloat32() bool {
 	switch t.compressed.(type) {
-	case affine, mlxGroups:
+	case affine, mlxGroups, *gptqMatrix, modelOptFP4:
 		return true
 	}
 	return false

@@ -9,8 +9,8 @@ import (
 )
 
 // unread lists the ends of names of tensors that a folder may hold although nothing reads them: the
-// result is the same without them. Any other tensor that the configuration does not require is an
-// error, since the model would silently lack a part.
+// result is the same without them. Any other tensor that the configuration does not require gets a
+// warning or an error: see [Checkpoint.leaveOutExtras].
 var unread = []string{
 	".rotary_emb.inv_freq", // follow from the configuration; old versions of transformers stored them
 	// How activations were rounded, see [Checkpoint.RoundedInputs].
@@ -40,7 +40,7 @@ func (c *Checkpoint) checkUnread() error {
 			odd = append(odd, name)
 		}
 	}
-	return c.oddTensors(odd)
+	return c.leaveOutExtras(odd)
 }
 
 // oddTensors returns the error for tensors that are no part of the model, if there are any.
