@@ -19,7 +19,8 @@ func (s *Slot) OpenBank(dir string) (*bank.Bank, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := b.Match(s.Key.Digest); err != nil {
+	_, sameFiles := s.Checkpoint.ForDigest(b.Header().Model)
+	if err := b.Match(s.Key.Digest); err != nil && !sameFiles {
 		b.Close()
 		return nil, fmt.Errorf("--bank %s: %w", dir, err)
 	}

@@ -72,6 +72,15 @@ type Slot struct {
 	importance map[string][]float64         // importance of the channels of each MLP
 }
 
+// asRequested reports whether the slot has today's reading of each model whose digest a key leaves
+// open. See [model.Checkpoint.ForDigest] for the other reading.
+func (s *Slot) asRequested(key Key) bool {
+	if s.teacher != nil && !s.teacher.asRequested(Key{Digest: key.TeacherDigest}) {
+		return false
+	}
+	return key.Digest != "" || s.Key.Digest == s.file.digest
+}
+
 // Computes names what computes the scores, with its version and device, if they depend on that:
 // scores of different evaluators must not be compared. It is empty for [Engine].
 func (s *Slot) Computes() string {
@@ -128,7 +137,7 @@ func (p *Pool) load(key Key, path, teacher string) (*Slot, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i, s := range slices.Backward(p.idle) {
-		if s.Key.matches(key) {
+		if s.Key.matches(key) && s.asRequested(key) {
 			p.idle = slices.Delete(p.idle, i, i+1)
 			return s, nil
 		}
@@ -205,10 +214,12 @@ func (p *Pool) slot(key Key, path string, cache int64, student *model.Checkpoint
 		return nil, err
 	}
 	defer p.closeUnused(ck) // if it gets no slot
-	if want := key.Digest; want != "" && ck.digest != want {
-		return nil, fault.Mark(fault.ErrChanged, fmt.Errorf("model %s has SHA-256 %.12s, the run began with %.12s", key.Ref, ck.digest, want))
+	key.Digest = cmp.Or(key.Digest, ck.digest)
+	pinned, ok := ck.ForDigest(key.Digest)
+	if !ok {
+		return nil, fault.Mark(fault.ErrChanged, fmt.Errorf("model %s has SHA-256 %.12s, the run began with %.12s", key.Ref, ck.digest, key.Digest))
 	}
-	view, err := viewOf(ck.Checkpoint, key, student)
+	view, err := viewOf(pinned, key, student)
 	if err != nil {
 		return nil, err
 	}
@@ -217,7 +228,6 @@ func (p *Pool) slot(key Key, path string, cache int64, student *model.Checkpoint
 		return nil, err
 	}
 	ck.users++
-	key.Digest = ck.digest
 	return &Slot{Evaluator: loaded, Key: key, Checkpoint: view, Threads: p.threads, file: ck, teachers: p.teachers,
 		levels: map[string]model.Replacement{}, importance: map[string][]float64{}}, nil
 }

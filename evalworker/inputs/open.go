@@ -1,6 +1,7 @@
 package inputs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/rundir"
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -48,13 +50,18 @@ func Open(ctx context.Context, h *host.Host, folder string, report payload.Repor
 	if err != nil {
 		return o, err
 	}
+	if before != nil {
+		if err := before.CheckPrompts(folder); err != nil {
+			return o, err
+		}
+	}
 	if before != nil && before.Evaluator != "" { // the engine may have learnt the model since
 		key.Evaluator = llama.Name
 	}
 	if h.Peers != nil && key.Evaluator == llama.Name { // which the workers have; this machine need not
 		o.by, key.Evaluator = host.AnyLlama, ""
 	}
-	if o.Slot, err = h.Acquire(ctx, key); err != nil {
+	if o.Slot, err = acquireAsBegun(ctx, h, key, before); err != nil {
 		return o, err
 	}
 	if h.Peers != nil && o.Slot.Computes() != "" {
@@ -87,6 +94,19 @@ func Open(ctx context.Context, h *host.Host, folder string, report payload.Repor
 		err = nil
 	}
 	return o, err
+}
+
+// acquireAsBegun loads the models of a run as it read them when it began. If the files hold other
+// models now, it loads those, so that [rundir.Run.Pin] names what has changed.
+func acquireAsBegun(ctx context.Context, h *host.Host, key evaluator.Key, before *rundir.Prepared) (*evaluator.Slot, error) {
+	if before != nil {
+		pinned := key
+		pinned.Digest, pinned.TeacherDigest = cmp.Or(key.Digest, before.Model), cmp.Or(key.TeacherDigest, before.Teacher)
+		if s, err := h.Acquire(ctx, pinned); !errors.Is(err, fault.ErrChanged) {
+			return s, err
+		}
+	}
+	return h.Acquire(ctx, key)
 }
 
 // recall takes the windows of the text from the folder of a run that has begun, which needs the

@@ -37,6 +37,9 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 			return nil, nil, err
 		}
 	}
+	if before != nil {
+		s = withStoredHeader(s, folder)
+	}
 	if r, err = rundir.New(folder, o.Job, s); err != nil {
 		return nil, nil, err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/rundir"
+	"github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/evalworker/training"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
@@ -51,7 +52,7 @@ func renew(all []jobs.Input, was map[string]*string, since time.Time, reading co
 		if !isFile || *was[in.Key] == "" || !slices.ContainsFunc(names, func(name string) bool { return newer(name, since) }) {
 			continue
 		}
-		digest, err := digestOf(in, reading)
+		digest, err := digestOf(in, *was[in.Key], reading)
 		if err != nil {
 			return nil, err
 		}
@@ -62,11 +63,12 @@ func renew(all []jobs.Input, was map[string]*string, since time.Time, reading co
 	return changed, nil
 }
 
-// digestOf returns the digest of an input as it is now.
-func digestOf(in jobs.Input, reading corpus.Reading) (string, error) {
+// digestOf returns the digest of an input as it is now, or was if an earlier version computed that
+// digest of the same content.
+func digestOf(in jobs.Input, was string, reading corpus.Reading) (string, error) {
 	switch {
 	case in.Kind == jobs.ModelInput:
-		return modelDigest(*in.Path)
+		return modelDigest(*in.Path, was)
 	case in.Kind == jobs.TextInput:
 		source, err := reading.Read(*in.Path, "")
 		return source.Digest, err
@@ -74,6 +76,9 @@ func digestOf(in jobs.Input, reading corpus.Reading) (string, error) {
 		return training.ConfigDigest(*in.Path)
 	}
 	data, err := readFile(in)
+	if in.Key == "task" && task.Outdated(was, data) {
+		return was, nil
+	}
 	return fileDigest(in.Key, data), err
 }
 
@@ -174,12 +179,15 @@ func RenewedTraining(folder string, job jobs.Training) (now jobs.Training, chang
 	return job, changed, err
 }
 
-// modelDigest returns the digest of the model at a path as it is now.
-func modelDigest(path string) (string, error) {
+// modelDigest is [digestOf] for the model at a path.
+func modelDigest(path, was string) (string, error) {
 	ck, err := model.OpenAny(path)
 	if err != nil {
 		return "", fault.Mark(fault.ErrJob, err)
 	}
 	defer func() { _ = ck.Close() }()
+	if _, same := ck.ForDigest(was); same {
+		return was, nil
+	}
 	return ck.Digest()
 }

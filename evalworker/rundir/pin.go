@@ -28,7 +28,7 @@ func (r *Run) Pin(split corpus.Split, files map[string][]byte) error {
 	if !errors.Is(err, durable.ErrConflict) {
 		return err
 	}
-	if changed := r.changed(); changed != nil {
+	if changed := r.changed(r.retokenized(split)); changed != nil {
 		return changed
 	}
 	return fault.Mark(fault.ErrChanged, fmt.Errorf("evalworker: model, text or job are not those that the run in %s began with: %w", r.Folder, err))
@@ -75,6 +75,9 @@ type input struct {
 	file        string // whose digest the value is; empty: the value itself says enough
 }
 
+// windowsInput is the first input that depends on how the text is tokenized.
+const windowsInput = "windows to calibrate, search and test on"
+
 // inputs lists the inputs of a run, causes before their consequences.
 func (r *Run) inputs() []input {
 	p := r.Prepared
@@ -88,7 +91,7 @@ func (r *Run) inputs() []input {
 	}
 	list = append(list, []input{
 		{what: "seq-len", value: fmt.Sprint(p.SeqLen)}, {what: "numerics", value: p.Numerics},
-		{what: "windows to calibrate, search and test on", value: fmt.Sprint(len(p.Calibration), len(p.Search), len(p.HeldOut))},
+		{what: windowsInput, value: fmt.Sprint(len(p.Calibration), len(p.Search), len(p.HeldOut))},
 		{what: "the space", value: r.Space.Kind}, {what: "the number of units", value: fmt.Sprint(len(r.Space.Units))},
 	}...)
 	each := func(what string, format func(search.Choice) string) {
@@ -107,8 +110,8 @@ func (r *Run) inputs() []input {
 }
 
 // changed returns an error that names the first input that has changed since the run in the folder
-// began, or nil if the folder does not say.
-func (r *Run) changed() error {
+// began, or nil if the folder does not say. retokenized says that its stored tokens differ.
+func (r *Run) changed(retokenized bool) error {
 	old := &Run{Space: new(search.Space)}
 	if durable.ReadJSON(filepath.Join(r.Folder, jobdir.Prepared), &old.Prepared) != nil || durable.ReadJSON(filepath.Join(r.Folder, jobdir.Space), old.Space) != nil {
 		return nil
@@ -121,6 +124,8 @@ func (r *Run) changed() error {
 		switch {
 		case i == len(now) || was.what != now[i].what:
 			return other("there are no " + was.what)
+		case was.what == windowsInput && retokenized:
+			return cannotContinue(r.Folder, otherTokens)
 		case was.value != now[i].value && now[i].file != "":
 			return jobs.ChangedSince(was.what+" "+now[i].file, "run", r.Folder)
 		case was.value != now[i].value:

@@ -82,7 +82,7 @@ func AnswerTask(ctx context.Context, r *rundir.Run, s *evaluator.Slot, score str
 	if r.Prepared.Task == "" || r.ReadAnswers(score) != nil {
 		return nil
 	}
-	questions, err := Questions(r, rundir.PartHeldOut)
+	questions, err := questionsToAsk(r, rundir.PartHeldOut)
 	if err != nil {
 		return err
 	}
@@ -91,6 +91,14 @@ func AnswerTask(ctx context.Context, r *rundir.Run, s *evaluator.Slot, score str
 		return err
 	}
 	return r.WriteAnswers(score, given[0])
+}
+
+// questionsToAsk is [Questions] for new answers, which must have the same prompts as stored ones.
+func questionsToAsk(r *rundir.Run, part string) (task.Task, error) {
+	if err := r.Prepared.CheckPrompts(r.Folder); err != nil {
+		return nil, err
+	}
+	return Questions(r, part)
 }
 
 // Questions returns the questions of a run's task for a part. A search that goes by the task has the
@@ -117,7 +125,7 @@ var ErrNotFinite = errors.New("its output on the questions is not finite")
 
 // SearchError returns the share of the search's questions that a model answers wrongly.
 func SearchError(ctx context.Context, r *rundir.Run, s *evaluator.Slot, c model.Variant, report payload.Reporter) (objective.Numbers, error) {
-	questions, err := Questions(r, rundir.PartSearch)
+	questions, err := questionsToAsk(r, rundir.PartSearch)
 	if err != nil {
 		return nil, err
 	}

@@ -42,6 +42,16 @@ func Digest(data []byte) string {
 	if f, err := parseFile("", data); err == nil && f.revised {
 		data = append([]byte("prompts 2\n"), data...)
 	}
+	return checksum(data)
+}
+
+// Outdated reports whether a digest is the one that earlier versions gave a file of which they made
+// other prompts. See [Digest].
+func Outdated(digest string, data []byte) bool {
+	return digest == checksum(data) && digest != Digest(data)
+}
+
+func checksum(data []byte) string {
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:])
 }

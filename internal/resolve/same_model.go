@@ -60,8 +60,8 @@ func (rs *Resolver) hasContent(ctx context.Context, ref, was, digest string) (pi
 		return ref, false, err
 	}
 	defer func() { _ = ck.Close() }() // opened for reading only
-	now, err := ck.Digest()
-	return ref, now == digest, err
+	_, same = ck.ForDigest(digest)
+	return ref, same, nil
 }
 
 // settleModels compares the models that a user names when resuming a run (the fields of given that
