@@ -121,7 +121,7 @@ func TestBadTask(t *testing.T) {
 	defer w.Close()
 	for _, c := range []struct{ line, want string }{
 		{`{"question": "?", "choices": ["a", "b"]}`, "task.jsonl:1: no answer"},
-		{`{"question": "?", "choices": ["a"], "answer": 0}`, "task.jsonl:1: want at least 2 choices, not 1"},
+		{`{"question": "?", "choices": ["a"], "answer": 0}`, "task.jsonl:1: a question needs at least 2 choices, not 1"},
 	} {
 		runtest.WriteFile(t, file, []byte(c.line))
 		_, err := w.ScoreModel(t.Context(), ScoreModelInput{Model: modeltest.Folder(t), Task: file}, runtest.Quiet)
