@@ -83,6 +83,12 @@ arm64: ## the tests of what computes, on arm64 under qemu (apt-get install qemu-
 	GOARCH=arm64 CGO_ENABLED=0 $(GO) test $(addprefix -exec ,$(QEMU)) -timeout 20m ./engine -skip \
 		'Sharing|Grams|Calibrate|UnderCollection|Fast|Exact|MatchesTransformers|ScoreMatches|OwnTeacher|DeadParts|DropIs|Cancel|Progress|NotFinite|LongWindow'
 
+windows: ## the main job and the storage tests of the Windows build, under Wine (.ci/windows names the packages to install)
+	.ci/windows
+
+exfat: ## the main job and the crash test on a real exFAT file system (as root; apt-get install exfat-fuse exfatprogs)
+	.ci/exfat
+
 lint: fmt vet-systems workflowcheck ## gofmt, vet for other systems, import arrows, workflowcheck
 	$(GO) test -vet=off ./internal/lint
 
@@ -240,4 +246,4 @@ ci-long: vet ## what CI has no time for: vet for each system, all fuzz tests, th
 	$(MAKE) fuzz FUZZTIME=3000x
 	$(MAKE) race-short RACE_WITHOUT=go.temporal.io/server
 
-.PHONY: help build static binaries wheels release check-wheel check-install test race race-short arm64 lint lint-new fmt vet workflowcheck generate generated histories cluster cluster-faults scale fuzz bench peers llama vulkan compressors conformance golden check-gguf check-converter golden-converted check-bitsandbytes check-report examples speed speed-matmul speed-search large ci ci-long bugs faults fuzz-short vet-systems
+.PHONY: help build static binaries wheels release check-wheel check-install test race race-short arm64 windows exfat lint lint-new fmt vet workflowcheck generate generated histories cluster cluster-faults scale fuzz bench peers llama vulkan compressors conformance golden check-gguf check-converter golden-converted check-bitsandbytes check-report examples speed speed-matmul speed-search large ci ci-long bugs faults fuzz-short vet-systems

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/paretopress/paretopress/internal/durable"
@@ -116,7 +115,7 @@ func (b *Bank) costsPath(text, unit string) (string, error) {
 
 func readCosts(path string) (map[string]storedCost, error) {
 	stored := map[string]storedCost{}
-	data, err := os.ReadFile(path)
+	data, err := durable.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return stored, nil
 	}

@@ -130,7 +130,7 @@ func (b *Bank) PutInputs(block int, all []Inputs) error {
 	if err != nil {
 		return fmt.Errorf("bank: %w", err)
 	}
-	return b.remote.give(inputsObject(block), func() ([]byte, error) { return os.ReadFile(b.inputsPath(block)) })
+	return b.remote.give(inputsObject(block), func() ([]byte, error) { return durable.ReadFile(b.inputsPath(block)) })
 }
 
 func (b *Bank) inputsPath(block int) string {
@@ -159,7 +159,7 @@ func (b *Bank) Inputs(block int) ([]Inputs, error) {
 
 func (b *Bank) localInputs(block int) ([]Inputs, error) {
 	path := b.inputsPath(block)
-	data, err := os.ReadFile(path)
+	data, err := durable.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %s", ErrNotFound, path)
 	}

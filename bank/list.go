@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/paretopress/paretopress/internal/hidden"
 )
 
 // Unit describes the levels of a unit in a bank.
@@ -73,7 +74,7 @@ func (b *Bank) eachShard(ctx context.Context, f func(s *shard, total int64) []er
 
 // shards lists the units that have a shard, by name, and returns the total size of all shards.
 func (b *Bank) shards() (names []string, total int64, err error) {
-	entries, err := os.ReadDir(filepath.Join(b.dir, unitsDir)) // sorted by name
+	entries, err := hidden.ReadDir(filepath.Join(b.dir, unitsDir)) // sorted by name
 	if err != nil {
 		return nil, 0, fmt.Errorf("bank: %w", err)
 	}

@@ -3,12 +3,13 @@ package bank
 import (
 	"os"
 
+	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/machine"
 )
 
-// mapFile maps a file read-only, or reads it if it cannot be mapped.
+// mapFile maps a shard read-only. Writers replace a shard while others use its weights.
 func mapFile(path string) (data []byte, info os.FileInfo, unmap func() error, err error) {
-	f, err := os.Open(path)
+	f, err := durable.Open(path)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -16,11 +17,10 @@ func mapFile(path string) (data []byte, info os.FileInfo, unmap func() error, er
 	if info, err = f.Stat(); err != nil {
 		return nil, nil, nil, err
 	}
-	if n := int(info.Size()); n > 0 && int64(n) == info.Size() {
-		if data, unmap, err := machine.Map(f, n); err == nil {
-			return data, info, unmap, nil
-		}
+	n := int(info.Size())
+	if n == 0 {
+		return nil, info, func() error { return nil }, nil
 	}
-	data, err = os.ReadFile(path)
-	return data, info, func() error { return nil }, err
+	data, unmap, err = machine.MapReplaceable(f, n)
+	return data, info, unmap, err
 }

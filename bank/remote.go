@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path"
 	"path/filepath"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/packed"
 )
 
@@ -286,7 +286,7 @@ func (x *exchange) note(text string, units map[string]map[string]storedCost) {
 // worker may die between measuring and sending.
 func (b *Bank) oweOld(text string) error {
 	x := b.remote
-	files, err := os.ReadDir(filepath.Join(b.dir, costsDir, text))
+	files, err := hidden.ReadDir(filepath.Join(b.dir, costsDir, text))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("bank: %w", err)
 	}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/rundir"
+	"github.com/paretopress/paretopress/internal/durable"
 )
 
 // halve chooses by successive halving among the mixes that did not fail, as far as they have been
@@ -52,7 +52,7 @@ func removeLosers(r *rundir.Run, mixes []front.Compressed, chosen string) error 
 		if m.ID == chosen {
 			continue
 		}
-		if err := os.Remove(r.HealedName(m.ID, 0)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := durable.Remove(r.HealedName(m.ID, 0)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("evalworker: %w", err)
 		}
 	}

@@ -74,7 +74,7 @@ func CompareSearches(ctx context.Context, job jobs.Run, b SearchBench, o Options
 	if err != nil {
 		return out, err
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // the system clears it in the end
+	defer func() { _ = durable.RemoveAll(dir) }() // the system clears it in the end
 
 	priced := max(0, slices.Index(b.Methods, jobs.MethodGuided)) // whose prices give more baselines
 	var text []byte

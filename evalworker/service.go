@@ -172,9 +172,15 @@ func (s *service) judge(ctx context.Context, err error) error {
 
 // ofMachine reports whether an error of an activity would not have happened on a healthy machine.
 func ofMachine(err error, name string) bool {
-	signs := []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EIO, store.ErrUnavailable, store.ErrRefused}
+	if machine.IsErrno(err, syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EIO) {
+		return true
+	}
+	signs := []error{store.ErrUnavailable, store.ErrRefused}
 	if name != workflows.ActivityIntake { // which alone reads the paths that a user has named
-		signs = append(signs, fs.ErrPermission, syscall.ENOTDIR)
+		signs = append(signs, fs.ErrPermission)
+		if !errors.Is(err, fs.ErrNotExist) { // On Windows a missing directory is ENOTDIR too.
+			signs = append(signs, syscall.ENOTDIR)
+		}
 	}
 	if workflows.InPool(name) { // the run's home has opened the model, so this copy is broken
 		signs = append(signs, fault.ErrChanged, fault.ErrMalformed)

@@ -11,6 +11,8 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/hidden"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -137,9 +139,11 @@ func (e *hfExport) write(dir, format string, files map[string][]byte, arrays []a
 	if err := durable.CheckSpace(dir, need); err != nil {
 		return HFResult{}, fmt.Errorf("export: %w", err)
 	}
+	const headerRoom = 100 << 20 // The format allows no larger header.
+	shardBytes := min(e.options.ShardBytes, machine.MountOf(dir).MaxFileSize()-headerRoom)
 	err := durable.Folder(dir, func(tmp string) error {
 		written := int64(0)
-		err := writeWeights(tmp, format, arrays, e.options.ShardBytes, func(n int64) error {
+		err := writeWeights(tmp, format, arrays, shardBytes, func(n int64) error {
 			if written += n; e.options.Progress != nil {
 				return e.options.Progress(written, total)
 			}
@@ -242,7 +246,7 @@ func sourceDtype(ck *model.Checkpoint) string {
 // measure lists the files of the folder and their sizes.
 func (e *hfExport) measure(dir string) error {
 	e.result.Files, e.result.Bytes, e.result.Layers = nil, 0, len(e.layers)
-	return fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+	return fs.WalkDir(hidden.FS(os.DirFS(dir)), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/paretopress/paretopress/internal/hidden"
 )
 
 // IsCard reports whether a file has the content of a model card that [Card.Markdown] wrote.
@@ -29,7 +31,7 @@ func Unlisted(folder string) []string {
 		tiedHeadFile, "adapter/adapter_config.json", "adapter/adapter_model.safetensors"}
 	var names []string
 	for _, pattern := range slices.Concat(patterns, companions) {
-		found, _ := fs.Glob(os.DirFS(folder), pattern) // the patterns are well-formed
+		found, _ := fs.Glob(hidden.FS(os.DirFS(folder)), pattern) // the patterns are well-formed
 		for _, name := range found {
 			names = append(names, filepath.FromSlash(name))
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/model/tokenizer"
 )
 
@@ -23,7 +24,7 @@ func (c *Checkpoint) Glob(pattern string) []string {
 // globIn returns a function that lists the files that match a pattern.
 func globIn(fsys fs.FS) func(pattern string) []string {
 	return func(pattern string) []string {
-		names, _ := fs.Glob(fsys, pattern) // the patterns are well-formed
+		names, _ := fs.Glob(hidden.FS(fsys), pattern) // the patterns are well-formed
 		slices.Sort(names)
 		return names
 	}

@@ -38,9 +38,9 @@ var faults = []struct {
 	}},
 	{"a worker is frozen past its heartbeat", func(s *site) {
 		p := s.workers[s.rng.IntN(len(s.workers))].Process
-		_ = p.Signal(syscall.SIGSTOP)
+		_ = p.Signal(freeze)
 		time.Sleep(4 * time.Second) // the heartbeat is 3 s
-		_ = p.Signal(syscall.SIGCONT)
+		_ = p.Signal(thaw)
 	}},
 	{"the laptop's command is killed", func(s *site) {
 		s.home.kill()

@@ -1,8 +1,3 @@
-// Use Go's resolver even when cgo is on: the resolver of a statically linked glibc loads libraries
-// that only match the machine it was built on.
-//
-//go:debug netdns=go
-
 // Command paretopress finds the best compressed versions of a language model, one for every size.
 package main
 

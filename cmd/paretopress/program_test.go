@@ -66,11 +66,12 @@ func TestMain(m *testing.M) {
 // killAt returns a fault that kills this process before the first step of a write that matches.
 func killAt(write *regexp.Regexp) func(step, path string) error {
 	return func(step, path string) error {
-		if !write.MatchString(step + " " + path) {
+		if !write.MatchString(step + " " + filepath.ToSlash(path)) {
 			return nil
 		}
 		fmt.Fprintln(os.Stderr, lastWords+step, path)
-		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+		self, _ := os.FindProcess(os.Getpid())
+		_ = self.Kill()
 		select {}
 	}
 }
@@ -148,6 +149,7 @@ func startCommand(t *testing.T, data string, command []string, env ...string) *p
 	p.Env = append(os.Environ(), "PARETOPRESS_DATA="+data, "PARETOPRESS_HEARTBEAT=3s", "TEMPORAL_ADDRESS=", "TEMPORAL_PROFILE=", asProgram+"=1")
 	p.Env = append(p.Env, "GOGC=400") // a server leaves much garbage in a small heap when it starts
 	p.Env = append(p.Env, env...)
+	p.SysProcAttr = processAttributes
 	p.Stdout, p.Stderr = &p.out, &p.err
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
@@ -167,7 +169,9 @@ func (p *program) end(t *testing.T, limit time.Duration) error {
 	case <-p.ended:
 		return p.result
 	case <-time.After(limit):
-		_ = p.Process.Signal(syscall.SIGQUIT)
+		if p.Process.Signal(syscall.SIGQUIT) != nil {
+			_ = p.Process.Kill()
+		}
 		<-p.ended
 		t.Fatalf("%v still runs after %v\n%s", p.Args[1:], limit, tail(p.err.String()))
 		return nil
@@ -185,7 +189,9 @@ func (p *program) kill() {
 func (p *program) interrupt(t *testing.T) {
 	t.Helper()
 	for began := time.Now(); time.Since(began) < 200*time.Millisecond; time.Sleep(10 * time.Millisecond) {
-		_ = p.Process.Signal(os.Interrupt)
+		if err := pressCtrlC(p.Process); err != nil {
+			t.Log(err)
+		}
 	}
 	_ = p.end(t, 30*time.Second)
 	if code := p.ProcessState.ExitCode(); code != 130 {

@@ -240,8 +240,8 @@ func TestDriveAway(t *testing.T) {
 	s.workers = []*program{worker}
 	s.detach(lightJob(t))
 	worker.says(t, "step=Advance")
-	require.NoError(t, worker.Process.Signal(syscall.SIGSTOP)) // a mount point is never missing in between
-	require.NoError(t, errors.Join(os.Rename(drive, drive+".away"), os.MkdirAll(drive, 0o755), worker.Process.Signal(syscall.SIGCONT)))
+	require.NoError(t, worker.Process.Signal(freeze)) // a mount point is never missing in between
+	require.NoError(t, errors.Join(os.Rename(drive, drive+".away"), os.MkdirAll(drive, 0o755), worker.Process.Signal(thaw)))
 	worker.says(t, "steps aside")
 	require.Eventually(t, func() bool { return os.RemoveAll(drive) == nil && os.Rename(drive+".away", drive) == nil }, time.Second, time.Millisecond)
 	s.finish(referenceFront(t))

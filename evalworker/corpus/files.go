@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
+
+	"github.com/paretopress/paretopress/internal/hidden"
 )
 
 // found is a file that a part of --text names.
@@ -28,7 +30,7 @@ func (r Reading) find(name string) ([]found, error) {
 	if err == nil && !info.IsDir() {
 		return []found{{path: name, size: info.Size()}}, nil
 	}
-	w := walker{links: r >= AsText, seen: map[string]bool{}}
+	w := walker{links: r >= AsText, skips: r.skips, seen: map[string]bool{}}
 	roots := []string{name}
 	if err != nil {
 		if r >= AsRows && strings.Contains(name, "**") {
@@ -53,6 +55,11 @@ func (r Reading) find(name string) ([]found, error) {
 	return w.files, nil
 }
 
+// skips reports whether a file of this name is read only if the user names it.
+func (r Reading) skips(name string) bool {
+	return strings.HasPrefix(name, ".") || r >= AsVisible && hidden.Is(name)
+}
+
 // match returns the paths that match a pattern without **. A bad pattern matches nothing. From
 // [AsRows] on, * and ? leave out hidden files as in a shell, and {a,b} stands for a and for b.
 func (r Reading) match(pattern string) []string {
@@ -67,7 +74,7 @@ func (r Reading) match(pattern string) []string {
 	return slices.DeleteFunc(paths, func(path string) bool {
 		parts := strings.Split(filepath.ToSlash(path), "/")
 		for i := 1; i <= min(len(parts), len(names)); i++ { // from the end: the beginnings may differ by ./
-			if strings.HasPrefix(parts[len(parts)-i], ".") && !strings.HasPrefix(names[len(names)-i], ".") {
+			if r.skips(parts[len(parts)-i]) && !r.skips(names[len(names)-i]) {
 				return true
 			}
 		}
@@ -136,6 +143,7 @@ func usualPattern(name string, files []found, other found) string {
 // walker collects files.
 type walker struct {
 	links bool
+	skips func(name string) bool
 	seen  map[string]bool // paths without links
 	files []found
 }
@@ -170,7 +178,7 @@ func (w *walker) walk(path string, kind fs.FileMode, inside bool) error {
 	}
 	entries, err := os.ReadDir(path)
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), ".") {
+		if w.skips(e.Name()) {
 			continue
 		}
 		err = errors.Join(err, w.walk(filepath.Join(path, e.Name()), e.Type(), true))

@@ -50,7 +50,9 @@ const (
 	// AsLists reads lists in YAML, and JSON lines after comments or in a block of Markdown whatever
 	// the file is called.
 	AsLists
-	Latest = AsLists
+	// AsVisible also skips the system files whose names begin with no dot, such as desktop.ini.
+	AsVisible
+	Latest = AsVisible
 )
 
 // Source is a text with its digest and the name that errors use for it.

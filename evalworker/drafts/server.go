@@ -17,6 +17,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/paretopress/paretopress/internal/command"
+	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/llama"
 )
 
@@ -80,7 +82,7 @@ func start(ctx context.Context, o Options, path string, room int) (*server, erro
 	if err != nil {
 		return nil, fmt.Errorf("drafts: %w", err)
 	}
-	defer func() { _ = os.RemoveAll(empty) }() // the server reads its settings before it loads
+	defer func() { _ = durable.RemoveAll(empty) }() // the server reads its settings before it loads
 	port, err := freePort()
 	if err != nil {
 		return nil, fmt.Errorf("drafts: %w", err)
@@ -99,8 +101,7 @@ func start(ctx context.Context, o Options, path string, room int) (*server, erro
 	s.cmd.Env = append(environment(empty), "LLAMA_API_KEY="+s.key, "GGML_NO_BACKTRACE=1")
 	s.cmd.Stdout, s.cmd.Stderr = &s.log, &s.log
 	s.cmd.WaitDelay = time.Second // a child of the server may keep its output open
-	endWithParent(s.cmd)
-	if err := s.cmd.Start(); err != nil {
+	if err := command.StartBound(s.cmd); err != nil {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}

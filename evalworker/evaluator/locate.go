@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/model"
 )
@@ -50,7 +51,7 @@ func (p *Pool) Locate(ctx context.Context, ref string, report func(hub.Progress)
 // that the files written of it take their chat template, sampling settings and licence from.
 func Companions(folder string, paths []string) (more []string) {
 	for _, pattern := range hub.Companions() {
-		names, _ := fs.Glob(os.DirFS(folder), pattern) // the patterns are well-formed
+		names, _ := fs.Glob(hidden.FS(os.DirFS(folder)), pattern) // the patterns are well-formed
 		for _, name := range names {
 			path := filepath.Join(folder, filepath.FromSlash(name))
 			if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && !slices.Contains(paths, path) {

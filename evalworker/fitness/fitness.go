@@ -13,6 +13,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/command"
+	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
@@ -43,7 +44,7 @@ func Measure(ctx context.Context, line string, x Subject) (objective.Numbers, er
 	if err != nil {
 		return nil, fmt.Errorf("fitness: %w", err)
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // the system removes what stays
+	defer func() { _ = durable.RemoveAll(dir) }() // the system removes what stays
 	config, file := filepath.Join(dir, "config.txt"), filepath.Join(dir, "candidate"+job.Runtime().Suffix)
 	var levels bytes.Buffer
 	if err := errors.Join(x.Run.Space.WriteConfig(&levels, x.Candidate), os.WriteFile(config, levels.Bytes(), 0o644)); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/evalworker/rundir"
+	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
@@ -51,7 +52,7 @@ func todoOf(h *host.Host, r *rundir.Run, s *evaluator.Slot, need map[string][]le
 		if err != nil {
 			return p.todo, err
 		}
-		defer func() { _ = os.RemoveAll(empty) }()
+		defer func() { _ = durable.RemoveAll(empty) }()
 		r.Job.Bank = empty
 	}
 	var err error

@@ -15,6 +15,7 @@ import (
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
@@ -105,7 +106,7 @@ func filesAt(path string) (paths []string, err error) {
 	if info, err := os.Stat(path); err != nil || !info.IsDir() {
 		return []string{path}, err
 	}
-	entries, err := os.ReadDir(path)
+	entries, err := hidden.ReadDir(path)
 	for _, e := range entries {
 		if filepath.Ext(e.Name()) == safetensorsExt {
 			paths = append(paths, filepath.Join(path, e.Name()))

@@ -53,7 +53,7 @@ func Plan(ctx context.Context, h *host.Host, in payload.PlanRefiningInput) (out 
 	if out.Next = p.next(); out.Next != nil || len(p.answers) == 0 {
 		return out, nil
 	}
-	if err := os.RemoveAll(filepath.Join(r.Folder, jobdir.Refining)); err != nil {
+	if err := durable.RemoveAll(filepath.Join(r.Folder, jobdir.Refining)); err != nil {
 		return out, fmt.Errorf("refine: %w", err)
 	}
 	s, err := h.Slot(ctx, r)
@@ -97,7 +97,7 @@ func (p *planner) note(number int, v *payload.Verdict) error {
 	}
 	for i, r := range p.all {
 		if r.Levels == judged.Levels && r.Verdict != nil && best != &p.all[i] {
-			_ = os.RemoveAll(p.run.RefinedDir(r.Bank)) // Windows keeps files that are mapped
+			_ = durable.RemoveAll(p.run.RefinedDir(r.Bank)) // Windows keeps files that are mapped
 		}
 	}
 	return nil

@@ -74,7 +74,7 @@ func Do(ctx context.Context, h *host.Host, r *rundir.Run, number int, limit time
 		return nil, err
 	}
 	if number == len(all)-1 { // no other mix waits for the gradients
-		_ = os.RemoveAll(w.Scratch) // Plan tries again, if the run's own folder is this one
+		_ = durable.RemoveAll(w.Scratch) // Plan tries again, if the run's own folder is this one
 	}
 	return v, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -38,10 +39,10 @@ func openStreams(dir string, latest int, bytes int64) (s *streams, block int, er
 	}
 	// A crash leaves its file, and so does an attempt that counts as dead but still works. That one
 	// keeps what it has open.
-	others, _ := filepath.Glob(filepath.Join(dir, "states-*")) // the pattern is sound
+	others, _ := fs.Glob(os.DirFS(dir), "states-*") // the pattern is sound
 	for _, name := range others {
-		if name != s.Name() {
-			_ = os.Remove(name) // the folder goes in the end
+		if name != filepath.Base(s.Name()) {
+			_ = os.Remove(filepath.Join(dir, name)) // the folder goes in the end
 		}
 	}
 	if block, err = s.restore(); err != nil || block > latest {
@@ -94,7 +95,7 @@ func (s *streams) close(done bool) error {
 	err := s.Close()
 	_ = os.Remove(s.Name()) // another attempt may have
 	if done {
-		err = errors.Join(err, os.RemoveAll(filepath.Dir(s.saved)))
+		err = errors.Join(err, durable.RemoveAll(filepath.Dir(s.saved)))
 	}
 	return err
 }

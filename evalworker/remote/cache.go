@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/hidden"
 )
 
 // Times of the cache of a [Config].
@@ -73,7 +74,7 @@ func (l *Link) trim() error {
 	var all []cached
 	var total int64
 	for _, kind := range []string{cachedRuns, cachedBanks, cachedModels, cachedHosted, cachedBrought, cachedInputs} {
-		entries, err := os.ReadDir(filepath.Join(l.config.Cache, kind))
+		entries, err := hidden.ReadDir(filepath.Join(l.config.Cache, kind))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -93,7 +94,7 @@ func (l *Link) trim() error {
 		if l.host.HasOpen(c.dir) {
 			continue
 		}
-		if err := os.RemoveAll(c.dir); err != nil {
+		if err := durable.RemoveAll(c.dir); err != nil {
 			return err
 		}
 		total -= c.bytes

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/paretopress/paretopress/evalworker/training"
+	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/store"
 )
@@ -29,12 +30,12 @@ func (m *Config) giveProgress(ctx context.Context, shared, folder string) error 
 		}
 	}
 	still := filepath.Join(folder, stillDir) // the training may replace its checkpoint at any time
-	if err := errors.Join(os.RemoveAll(still), os.MkdirAll(still, 0o755)); err != nil {
+	if err := errors.Join(durable.RemoveAll(still), os.MkdirAll(still, 0o755)); err != nil {
 		return fmt.Errorf("evalworker: %w", err)
 	}
-	defer func() { _ = os.RemoveAll(still) }() // at worst, the next time
+	defer func() { _ = durable.RemoveAll(still) }() // at worst, the next time
 	path := filepath.Join(still, training.CheckpointFile)
-	if err := os.Link(filepath.Join(folder, training.CheckpointFile), path); errors.Is(err, fs.ErrNotExist) {
+	if err := durable.Snapshot(filepath.Join(folder, training.CheckpointFile), path); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("evalworker: %w", err)

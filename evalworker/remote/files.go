@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/store"
 )
@@ -79,7 +80,7 @@ func (m *Config) fetch(ctx context.Context, digest, path string) error {
 	}
 	twin, known := m.files.Load(fetched{digest})
 	linked := func() bool {
-		return known && has(twin.(string)) && os.MkdirAll(filepath.Dir(path), 0o755) == nil && os.Link(twin.(string), path) == nil
+		return known && has(twin.(string)) && os.MkdirAll(filepath.Dir(path), 0o755) == nil && durable.Snapshot(twin.(string), path) == nil
 	}
 	if !has(path) && !linked() {
 		if err := m.Store.Fetch(ctx, digest, path); err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
 
@@ -107,15 +108,13 @@ func filesBelow(paths ...string) (files []string, err error) {
 			}
 			continue
 		}
-		err := fs.WalkDir(os.DirFS(path), ".", func(name string, d fs.DirEntry, err error) error {
-			switch hidden := name != "." && strings.HasPrefix(filepath.Base(name), "."); {
+		err := fs.WalkDir(hidden.FS(os.DirFS(path)), ".", func(name string, d fs.DirEntry, err error) error {
+			switch {
 			case os.IsNotExist(err): // a step has just removed it
 				return nil
 			case err != nil:
 				return err
-			case hidden && d.IsDir():
-				return fs.SkipDir
-			case hidden || d.IsDir():
+			case d.IsDir():
 				return nil
 			}
 			name = filepath.Join(path, filepath.FromSlash(name))

@@ -230,7 +230,7 @@ func isJob(name string) bool {
 func (r *Replica) read(name string) (f file, data []byte, err error) {
 	if !isJob(name) {
 		f.Digest, err = r.config.digest(r.path(name))
-	} else if data, err = os.ReadFile(r.path(name)); err == nil {
+	} else if data, err = durable.ReadFile(r.path(name)); err == nil {
 		data, err = r.places.portable(data)
 		f.Digest = store.SHA256(data)
 	}
@@ -251,7 +251,7 @@ func (r *Replica) send(ctx context.Context, name string, f file, data []byte) (_
 			f.Digest, err = r.config.upload(ctx, r.path(name))
 			return f, err
 		}
-		if data, err = os.ReadFile(r.path(name)); err != nil {
+		if data, err = durable.ReadFile(r.path(name)); err != nil {
 			return f, err
 		}
 	}
@@ -266,7 +266,7 @@ func (r *Replica) send(ctx context.Context, name string, f file, data []byte) (_
 func (r *Replica) write(ctx context.Context, name string) error {
 	f := r.journal.files[name]
 	if f.Digest == "" {
-		return os.Remove(r.path(name))
+		return durable.Remove(r.path(name))
 	}
 	if !isJob(name) && store.SHA256(f.Data) != f.Digest {
 		return r.config.Store.Fetch(ctx, f.Digest, r.path(name))

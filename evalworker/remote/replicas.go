@@ -62,7 +62,7 @@ func (l *Link) replica(ctx context.Context, folder, name string, inputs bool) (*
 	defer r.mu.Unlock()
 	if !r.journal.Began.Equal(h.Began) { // it was removed, and the job handed over again
 		r.journal, r.have = journal{Header: h}, map[string]string{}
-		if err := os.RemoveAll(folder); err != nil {
+		if err := durable.RemoveAll(folder); err != nil {
 			return nil, err
 		}
 	}
@@ -153,7 +153,7 @@ func (l *Link) Submit(ctx context.Context, id, start string, job jobs.Run, t pay
 	if err != nil {
 		return "", err
 	}
-	defer func() { l.replicas.Delete(folder); _ = os.RemoveAll(folder) }()
+	defer func() { l.replicas.Delete(folder); _ = durable.RemoveAll(folder) }()
 	key, err := job.Key()
 	if err = errors.Join(err, jobs.WriteID(folder, id), job.Write(folder)); err != nil {
 		return "", err
@@ -205,7 +205,7 @@ func (l *Link) Job(ctx context.Context, name string) (job jobs.Run, err error) {
 	if err != nil {
 		return job, err
 	}
-	defer func() { l.replicas.Delete(folder); _ = os.RemoveAll(folder) }()
+	defer func() { l.replicas.Delete(folder); _ = durable.RemoveAll(folder) }()
 	r, err := l.replica(ctx, folder, name, false)
 	if err == nil {
 		err = r.journal.read(ctx, l.config, -1)

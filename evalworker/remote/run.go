@@ -7,11 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/search"
@@ -81,7 +81,7 @@ func (l *Link) SendFiles(ctx context.Context, r *rundir.Run, more ...string) (di
 			if errors.Is(err, fs.ErrNotExist) { // a run has only the files that its job needs
 				return nil
 			}
-			if err == nil && !d.IsDir() && !strings.HasPrefix(d.Name(), ".") {
+			if err == nil && !d.IsDir() && !hidden.Is(d.Name()) {
 				p.Files[name], err = l.config.upload(ctx, filepath.Join(r.Folder, filepath.FromSlash(name)))
 			}
 			return err

@@ -252,7 +252,7 @@ func resultModels(r *rundir.Run, result front.Front, all bool) ([]report.Model, 
 // levelsOf returns the level of each unit in a config file below the run folder, -1 for units that
 // it leaves out since their sub-block is dropped.
 func levelsOf(r *rundir.Run, config string) ([]int, error) {
-	data, err := os.ReadFile(filepath.Join(r.Folder, filepath.FromSlash(config)))
+	data, err := durable.ReadFile(filepath.Join(r.Folder, filepath.FromSlash(config)))
 	if err != nil {
 		return nil, err
 	}

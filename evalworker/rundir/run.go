@@ -84,7 +84,7 @@ func read(folder string) (*Run, error) {
 		return nil, err
 	}
 	name := filepath.Join(folder, jobdir.Space)
-	data, err := os.ReadFile(name)
+	data, err := durable.ReadFile(name)
 	if err != nil {
 		return nil, fmt.Errorf("evalworker: %w", err)
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -127,7 +126,7 @@ func (r *Run) UploadScore(name string) error {
 	if r.Upload == nil {
 		return nil
 	}
-	data, err := os.ReadFile(filepath.Join(r.Folder, jobdir.Scores, name))
+	data, err := durable.ReadFile(filepath.Join(r.Folder, jobdir.Scores, name))
 	if err != nil {
 		return fmt.Errorf("evalworker: %w", err)
 	}

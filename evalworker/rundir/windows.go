@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/paretopress/paretopress/evalworker/corpus"
@@ -30,7 +29,7 @@ func (r *Run) Windows(part string) (corpus.Windows, error) {
 		return corpus.Windows{}, fault.Job("evalworker: there is no part %q of the text", part)
 	}
 	name := filepath.Join(r.Folder, jobdir.Tokens, part)
-	data, err := os.ReadFile(name)
+	data, err := durable.ReadFile(name)
 	if err != nil {
 		return corpus.Windows{}, fmt.Errorf("evalworker: %w", err)
 	}

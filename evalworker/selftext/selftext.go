@@ -123,7 +123,7 @@ func Write(ctx context.Context, s *evaluator.Slot, path string, o Options, progr
 	if err := durable.Write(path, []byte(all.String())); err != nil {
 		return err
 	}
-	return os.RemoveAll(parts)
+	return durable.RemoveAll(parts)
 }
 
 // text returns the text of tokens, with the names of control tokens, which the tokenizer reads as

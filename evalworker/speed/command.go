@@ -33,7 +33,7 @@ func (s Search) command(ctx context.Context, dir string) loadTimer {
 			return nil, err
 		}
 		path := filepath.Join(dir, name+".gguf")
-		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := durable.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, fmt.Errorf("speed: %w", err)
 		}
 		if err := durable.CheckSpace(path, s.Space.Bytes(c)); err != nil {

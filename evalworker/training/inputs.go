@@ -16,6 +16,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/level"
@@ -122,7 +123,7 @@ func Made(folder string) (names []string, err error) {
 			return nil, err
 		}
 	}
-	adapter, err := os.ReadDir(filepath.Join(folder, jobdir.PEFT))
+	adapter, err := hidden.ReadDir(filepath.Join(folder, jobdir.PEFT))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}

@@ -9,11 +9,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/hidden"
 )
 
 // IsFolder reports whether the format is one of folders.
@@ -169,11 +169,11 @@ func (in Input) checkWritten(path string, written bool, lacks string) error {
 // checkFolder returns an error if a model cannot be written to the folder path. Without force it
 // must be new or empty.
 func checkFolder(path string, force bool) error {
-	entries, err := os.ReadDir(path)
+	entries, err := hidden.ReadDir(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
-	case errors.Is(err, syscall.ENOTDIR):
+	case errors.Is(err, hidden.ErrNotDir):
 		return fault.Job("writer: %s is a file: give the path of a folder", path)
 	case err != nil:
 		return fault.Job("writer: --out: %w", err)

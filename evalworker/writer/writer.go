@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -142,6 +143,11 @@ type exported struct {
 // in the way. It is the first step of a caller, since it takes no time and loading a model does.
 func Check(in Input) (Input, error) {
 	in.Out = plainPath(in.Out)
+	if !in.OfRun { // A run has checked its disk at its start.
+		if err := durable.Check(in.Out); err != nil {
+			return in, fault.Job("writer: --out: %w; choose another path", err)
+		}
+	}
 	return in, in.checkPaths(append(in.files(), in.Out)...)
 }
 
@@ -351,6 +357,12 @@ func (in Input) check(x *Subject) (err error) {
 func (in Input) checkDiskSpace(bytes int64) error {
 	if err := durable.CheckSpace(in.Out, bytes); err != nil {
 		return fmt.Errorf("writer: --out: %w", err)
+	}
+	if in.IsFolder() { // Its weights are split into files that fit.
+		return nil
+	}
+	if err := durable.CheckFileSize(in.Out, min(bytes, cmp.Or(in.Split, bytes))); err != nil {
+		return fault.Job("writer: --out: %w: choose another disk, or export with --split 4GB", err)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 
 // No server knows of a run that a Go program carries out by itself. The program holds the lock of a
 // file in the job's folder instead, which the kernel releases if it dies. Clients of a job's
-// workflow share that lock. On a file system without locks all go ahead.
+// workflow share that lock.
 
 // Enter makes a job findable by its id, makes its folder unless it has one, and keeps other jobs
 // out of that until release is called. write writes the job's file.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
@@ -27,7 +28,7 @@ func copyJob(from, to, id string, old []string) error {
 	defer discard()
 	staged := filepath.Join(dir, "job")
 	err = durable.Folder(staged, func(tmp string) error {
-		if err := os.CopyFS(tmp, os.DirFS(from)); err != nil {
+		if err := os.CopyFS(tmp, hidden.WithoutJunk(os.DirFS(from))); err != nil {
 			return err
 		}
 		// The copy keeps its file in its own folder, wherever the original has put another.
@@ -35,7 +36,7 @@ func copyJob(from, to, id string, old []string) error {
 			return err
 		}
 		return filepath.WalkDir(tmp, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() {
+			if err != nil || d.IsDir() || hidden.Is(d.Name()) {
 				return err
 			}
 			return renamePaths(path, from, to)

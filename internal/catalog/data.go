@@ -11,6 +11,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/internal/ui"
 )
 
@@ -69,7 +70,7 @@ func (cat *Catalog) DefaultData() string {
 // in a container whose user has no home.
 func (cat *Catalog) ExplainData(err error) error {
 	var failed *fs.PathError
-	if cat.Data == "" || !errors.As(err, &failed) || !errors.Is(failed, fs.ErrPermission) && !errors.Is(failed, syscall.EROFS) {
+	if cat.Data == "" || !errors.As(err, &failed) || !errors.Is(failed, fs.ErrPermission) && !machine.IsErrno(failed, syscall.EROFS) {
 		return err
 	}
 	within := func(path, folder string) bool {
@@ -80,7 +81,7 @@ func (cat *Catalog) ExplainData(err error) error {
 	if !within(failed.Path, cat.Data) && (failed.Op != "mkdir" || !within(cat.Data, failed.Path)) {
 		return err
 	}
-	return fmt.Errorf("%w: name a folder that can be written to with --data or PARETOPRESS_DATA", err)
+	return fmt.Errorf("%w: %s", err, otherData)
 }
 
 // NeedData returns an error if there is no data folder. What is in it must not come into the

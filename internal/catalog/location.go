@@ -12,12 +12,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
@@ -207,11 +207,11 @@ func (k Kind) named() []string { return []string{jobdir.ID, k.file} }
 // Begun reports whether a folder holds a job of this kind that has begun. A command that fails at
 // once leaves a folder with the job alone.
 func (k Kind) Begun(folder string) (bool, error) {
-	entries, err := os.ReadDir(folder)
+	entries, err := hidden.ReadDir(folder)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	if errors.Is(err, syscall.ENOTDIR) {
+	if errors.Is(err, hidden.ErrNotDir) {
 		return false, fault.BadSetting("out", "%s is a file; give a folder", folder)
 	}
 	names := map[string]bool{}

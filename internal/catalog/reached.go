@@ -105,7 +105,7 @@ func NoteQuick(folder string, quick bool) error {
 	if quick {
 		return durable.Write(path, nil)
 	}
-	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+	if err := durable.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
 
@@ -63,11 +64,11 @@ func (cat *Catalog) RegisterRun(id, folder string) error {
 	case err != nil:
 		return err
 	case info.IsDir():
-		if entry == folder || os.Remove(entry) != nil { // it is empty, or has the job
+		if entry == folder || durable.Remove(entry) != nil { // it is empty, or has the job
 			return nil
 		}
 	case entry == folder: // a folder that was named here is gone
-		return os.Remove(entry)
+		return durable.Remove(entry)
 	}
 	if entry == folder {
 		return nil
@@ -214,7 +215,7 @@ func runAt(path string) (string, error) {
 		if info.Size() > 4096 {
 			return "", fs.ErrNotExist
 		}
-		b, err := os.ReadFile(path)
+		b, err := durable.ReadFile(path)
 		if err != nil {
 			return "", err
 		}
@@ -235,7 +236,7 @@ func (cat *Catalog) ListRuns() (ids, folders []string, err error) {
 	if err := cat.NeedData(); err != nil {
 		return nil, nil, err
 	}
-	entries, err := os.ReadDir(cat.RunsDir())
+	entries, err := hidden.ReadDir(cat.RunsDir())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, err
 	}

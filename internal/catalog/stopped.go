@@ -49,8 +49,8 @@ func MarkStopped(folder, state string) error {
 		}
 		var err error
 		if from := filepath.Join(folder, old); state == "" || noted {
-			err = os.Remove(from)
-		} else if err = os.Rename(from, filepath.Join(folder, state)); err == nil {
+			err = durable.Remove(from)
+		} else if err = durable.Rename(from, filepath.Join(folder, state)); err == nil {
 			noted = true
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/ui"
@@ -82,7 +83,7 @@ func (s *session) newBankJob(ctx context.Context, flags *pflag.FlagSet) (*bankJo
 		return nil, err
 	}
 	if err := job.Write(folder); err != nil {
-		os.RemoveAll(folder)
+		_ = durable.RemoveAll(folder)
 		return nil, err
 	}
 	return &bankJob{folder, evalworker.NewWorkbench(evalworker.Options{Slots: 1, Threads: s.resolver.Threads, Cache: s.resolver.Cache.Size(), Hub: s.resolver.Hub()}), s.NewProgress()}, nil
@@ -92,7 +93,7 @@ func (s *session) newBankJob(ctx context.Context, flags *pflag.FlagSet) (*bankJo
 func (b *bankJob) close() {
 	b.progress.Close()
 	b.bench.Close() // all levels are stored already
-	os.RemoveAll(b.folder)
+	_ = durable.RemoveAll(b.folder)
 }
 
 // bankBuild builds a bank with the activities of a run, in a temporary run folder.

@@ -18,6 +18,7 @@ import (
 	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/ui"
 )
@@ -51,7 +52,7 @@ func (s *session) banks() ([]bankUse, error) {
 	if err != nil {
 		return nil, err
 	}
-	entries, err := os.ReadDir(dir)
+	entries, err := hidden.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -173,7 +174,7 @@ func (s *session) removeBanks(names []string) error {
 	var freed int64
 	var runs []string
 	for _, b := range remove {
-		if err := os.RemoveAll(b.Bank); err != nil {
+		if err := durable.RemoveAll(b.Bank); err != nil {
 			return err
 		}
 		freed += b.Bytes

@@ -78,7 +78,7 @@ func (s *session) removeJob(ctx context.Context, name string, all bool) error {
 	}
 	if entry := filepath.Join(s.catalog.RunsDir(), id); id != "" && s.catalog.Data != "" && entry != folder {
 		if info, err := os.Lstat(entry); err == nil && !info.IsDir() && !s.catalog.IsListed(id) { // else a copy was removed
-			if err := os.Remove(entry); err != nil {
+			if err := durable.Remove(entry); err != nil {
 				return err
 			}
 		}
@@ -87,10 +87,7 @@ func (s *session) removeJob(ctx context.Context, name string, all bool) error {
 	if err != nil {
 		return err
 	}
-	left, err := os.ReadDir(folder)
-	if err == nil && len(left) == 0 {
-		err = os.Remove(folder)
-	}
+	empty, err := durable.RemoveIfEmpty(folder)
 	if err != nil {
 		return err
 	}
@@ -98,7 +95,7 @@ func (s *session) removeJob(ctx context.Context, name string, all bool) error {
 		return s.PrintJSON(map[string]any{"run": id, "freed": before - after, "left": after})
 	}
 	rest := ""
-	if len(left) > 0 {
+	if !empty {
 		rest = fmt.Sprintf("; %s of models and other files stay in %s", ui.Megabytes(after), folder)
 	}
 	s.Printf("%s is removed, %s freed%s\n", id, ui.Megabytes(before-after), rest)

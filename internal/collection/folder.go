@@ -18,6 +18,7 @@ import (
 
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/report"
@@ -41,7 +42,7 @@ func Open(folder string) (*Collection, error) {
 	if info, err := os.Stat(folder); err == nil && !info.IsDir() {
 		return nil, fmt.Errorf("%s is a file: give a folder", folder)
 	}
-	entries, err := os.ReadDir(folder)
+	entries, err := hidden.ReadDir(folder)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
 	}
@@ -59,7 +60,7 @@ func Open(folder string) (*Collection, error) {
 		return nil, err
 	}
 	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), ".") && !slices.Contains(own, e.Name()) {
+		if !slices.Contains(own, e.Name()) {
 			return nil, fmt.Errorf("%s has %s, which publish did not write: move it away, or take a new folder", folder, e.Name())
 		}
 	}
@@ -230,7 +231,7 @@ func (c *Collection) moveIn(stage string, parts ...Part) error {
 
 func (c *Collection) removeLoose() error {
 	for _, name := range c.Loose {
-		if err := os.Remove(c.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := durable.Remove(c.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/hub"
 )
 
@@ -54,7 +55,7 @@ func (r Registry) Entry(folder string) (Entry, error) {
 
 // List returns the collections that are still where they were, sorted by folder.
 func (r Registry) List() ([]Entry, error) {
-	files, err := os.ReadDir(string(r))
+	files, err := hidden.ReadDir(string(r))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}

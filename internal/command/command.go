@@ -52,7 +52,7 @@ func Join(words []string) string {
 }
 
 // Output runs a program and returns the last mebibyte or so of its standard output. After limit, or
-// when ctx ends, the program is killed, on Unix with all that it has started. The error names the
+// when ctx ends, the program is killed, with all that it has started. The error names the
 // program and, if that failed, quotes the last line of its standard error.
 func Output(ctx context.Context, args []string, limit time.Duration) ([]byte, error) {
 	limited, cancel := context.WithTimeout(ctx, limit)
@@ -60,8 +60,7 @@ func Output(ctx context.Context, args []string, limit time.Duration) ([]byte, er
 	var stdout, stderr tail
 	cmd := exec.CommandContext(limited, args[0], args[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &stdout, &stderr, time.Second // for what it started and left behind
-	killGroup(cmd)
-	err := cmd.Run()
+	err := runGroup(cmd)
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()

@@ -7,9 +7,10 @@ import (
 	"syscall"
 )
 
-// killGroup gives a command a process group of its own, which ends with its context. So a script's
+// runGroup runs a command in a process group of its own, which ends with its context. So a script's
 // children end too, and Ctrl-C in the terminal does not look like a failure of the script.
-func killGroup(cmd *exec.Cmd) {
+func runGroup(cmd *exec.Cmd) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	return cmd.Run()
 }

@@ -2,7 +2,6 @@ package devserver
 
 import (
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"net"
 	"runtime"
@@ -18,6 +17,8 @@ import (
 	"go.temporal.io/server/common/membership/static"
 	"go.temporal.io/server/common/primitives"
 	"go.temporal.io/server/temporal"
+
+	"github.com/paretopress/paretopress/internal/machine"
 )
 
 // clusterName is the name of the only cluster.
@@ -66,13 +67,13 @@ func choosePorts(o Options) (ports, error) {
 		}
 		address := net.JoinHostPort(ip, strconv.Itoa(port))
 		l, err := net.Listen("tcp", address)
-		if errors.Is(err, syscall.EADDRINUSE) && o.AnyPort {
+		if machine.IsErrno(err, syscall.EADDRINUSE) && o.AnyPort {
 			l, err = net.Listen("tcp", net.JoinHostPort(ip, "0"))
 		}
-		if errors.Is(err, syscall.EADDRINUSE) {
+		if machine.IsErrno(err, syscall.EADDRINUSE) {
 			return 0, fmt.Errorf("devserver: %s: %s is in use by another program", flag, address)
 		}
-		if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		if machine.IsErrno(err, syscall.EADDRNOTAVAIL) {
 			return 0, fmt.Errorf("devserver: --ip: this machine does not have the address %s", ip)
 		}
 		if err != nil {

@@ -13,27 +13,15 @@ func Create(path string, fill func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(tmp)
-	return give(tmp, path)
-}
-
-// give gives a synced file a second name, which must not exist.
-func give(from, path string) error {
-	if err := step("link", path); err != nil {
-		return err
+	if err = renameNew(tmp, path); err != nil {
+		_ = Remove(tmp)
 	}
-	if err := os.Link(from, path); err != nil {
-		return err
-	}
-	return syncDir(filepath.Dir(path))
+	return err
 }
 
 // rename gives a synced file or folder another name, in place of a file that has it.
 func rename(from, path string) error {
-	if err := step("rename", path); err != nil {
-		return err
-	}
-	if err := os.Rename(from, path); err != nil {
+	if err := Rename(from, path); err != nil {
 		return err
 	}
 	return syncDir(filepath.Dir(path))
@@ -50,12 +38,9 @@ func Move(from, path string, replace bool) error {
 	case !replace && info.IsDir(): // a folder cannot have a second name
 		err = vacant(path)
 	case !replace:
-		if err := give(from, path); err != nil {
-			return err
-		}
-		return os.Remove(from)
+		return renameNew(from, path)
 	case info.IsDir(): // a rename cannot replace a folder that has files
-		err = os.RemoveAll(path)
+		err = RemoveAll(path)
 	}
 	if err != nil {
 		return err

@@ -5,6 +5,10 @@
 // which [Sweep] removes. [Write] replaces an existing file; [Create] and [Publish] never do.
 // [Folder] writes a whole folder of files atomically, and [Finish] does the last steps for a file
 // that takes long to write. [Lock] prevents several processes from writing the same file.
+//
+// This package holds all fallbacks for file systems. It works without hard links, permissions,
+// locks and syncing of directories, and waits for files that Windows reports as in use. It needs
+// only a rename that replaces a file; [Check] tries a disk before any work is done.
 package durable
 
 import (
@@ -25,6 +29,10 @@ var ErrConflict = errors.New("durable: the file exists with other content")
 // tempPrefix starts the name of every temporary file, by which Sweep recognises it.
 const tempPrefix = ".tmp-"
 
+// tempName begins the names of the temporary files for path. It is short enough for a suffix even
+// if the name of path has the greatest length that the disk allows.
+func tempName(path string) string { return fmt.Sprintf("%s%.48s-", tempPrefix, filepath.Base(path)) }
+
 // InjectFault, if set by a test, is called before each step ("create", "write", "sync", "rename",
 // "link", "syncdir") on a path. If it returns an error, the step fails with it.
 var InjectFault func(step, path string) error
@@ -34,6 +42,14 @@ func step(name, path string) error {
 		return nil
 	}
 	return InjectFault(name, path)
+}
+
+// do runs op as a step that a test can make fail.
+func do(name, path string, op func() error) error {
+	if err := step(name, path); err != nil {
+		return err
+	}
+	return op()
 }
 
 // Write writes data to path, replacing an existing file. It creates missing parent folders.
@@ -59,11 +75,7 @@ func WriteFrom(path string, fill func(io.Writer) error) error {
 // Finish syncs and closes f, a file in the folder of path, and renames it to path, replacing an
 // existing file. If it fails, f keeps its name.
 func Finish(f *os.File, path string) error {
-	err := step("sync", path)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
+	if err := errors.Join(optional("sync", path, f.Sync), f.Close()); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return rename(f.Name(), path)
@@ -76,29 +88,21 @@ func Publish(path string, data []byte) error {
 	if done, err := published(path, data); done || err != nil {
 		return err
 	}
-	tmp, err := stage(path, func(w io.Writer) error {
+	err := Create(path, func(w io.Writer) error {
 		_, err := w.Write(data)
 		return err
 	})
-	if err != nil {
-		return err
+	if errors.Is(err, fs.ErrExist) {
+		if done, err := published(path, data); done || err != nil {
+			return err
+		}
 	}
-	defer os.Remove(tmp)
-	if err := step("link", path); err != nil {
-		return err
-	}
-	if err := os.Link(tmp, path); errors.Is(err, fs.ErrExist) {
-		_, err := published(path, data)
-		return err
-	} else if err != nil {
-		return err
-	}
-	return syncDir(filepath.Dir(path))
+	return err
 }
 
 // published reports whether the file at path has the content data.
 func published(path string, data []byte) (bool, error) {
-	old, err := os.ReadFile(path)
+	old, err := ReadFile(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return false, nil
@@ -119,7 +123,7 @@ func stage(path string, fill func(io.Writer) error) (name string, err error) {
 	if err := step("create", path); err != nil {
 		return "", err
 	}
-	f, err := os.CreateTemp(dir, tempPrefix+filepath.Base(path)+"-*")
+	f, err := os.CreateTemp(dir, tempName(path)+"*")
 	if err != nil {
 		return "", err
 	}
@@ -139,29 +143,11 @@ func stage(path string, fill func(io.Writer) error) (name string, err error) {
 	if err := fill(f); err != nil {
 		return "", err
 	}
-	if err := step("sync", path); err != nil {
-		return "", err
-	}
-	if err := f.Chmod(0o644); err != nil {
-		return "", err
-	}
-	if err := f.Sync(); err != nil {
+	_ = chmod(f.Name(), 0o644)
+	if err := optional("sync", path, f.Sync); err != nil {
 		return "", err
 	}
 	return f.Name(), f.Close()
-}
-
-// syncDir syncs a folder, so that the names in it survive a power cut.
-func syncDir(dir string) error {
-	if err := step("syncdir", dir); err != nil {
-		return err
-	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
 }
 
 // StaleAfter is an age at which a temporary file in a job's folder must be left over from a crash.
@@ -183,7 +169,7 @@ func Sweep(dir string, age time.Duration) error {
 		if err != nil || time.Since(info.ModTime()) < age {
 			continue
 		}
-		if err := os.RemoveAll(filepath.Join(dir, e.Name())); err != nil {
+		if err := RemoveAll(filepath.Join(dir, e.Name())); err != nil {
 			return err
 		}
 	}

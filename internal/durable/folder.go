@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/paretopress/paretopress/internal/machine"
+	"github.com/paretopress/paretopress/internal/hidden"
 )
 
 // Folder creates a folder at path that is either complete or absent: fill writes its files into a
@@ -25,21 +25,19 @@ func Folder(path string, fill func(dir string) error) error {
 	if err := step("create", path); err != nil {
 		return err
 	}
-	tmp, err := os.MkdirTemp(parent, tempPrefix+filepath.Base(path)+"-*")
+	tmp, err := os.MkdirTemp(parent, tempName(path)+"*")
 	if err != nil {
 		return err
 	}
 	if err = complete(tmp, path, fill); err != nil {
-		return errors.Join(err, os.RemoveAll(tmp))
+		return errors.Join(err, RemoveAll(tmp))
 	}
 	return nil
 }
 
 // complete fills the folder tmp and renames it to path.
 func complete(tmp, path string, fill func(dir string) error) error {
-	if err := os.Chmod(tmp, 0o755); err != nil {
-		return err
-	}
+	_ = chmod(tmp, 0o755)
 	if err := fill(tmp); err != nil {
 		return err
 	}
@@ -49,6 +47,8 @@ func complete(tmp, path string, fill func(dir string) error) error {
 			return err
 		case d.IsDir():
 			return syncDir(name)
+		case hidden.IsJunk(d.Name()):
+			return nil
 		}
 		return syncFile(name)
 	})
@@ -75,28 +75,15 @@ func vacant(path string) error {
 
 // syncFile syncs a file, so that its content survives a power cut.
 func syncFile(path string) error {
-	if err := step("sync", path); err != nil {
+	var f *os.File
+	err := retry(func() (err error) {
+		f, err = os.OpenFile(path, os.O_WRONLY, 0)
 		return err
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	})
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Sync(), f.Close())
-}
-
-// CheckSpace returns an error if the disk for a new file or folder at path has less than the given
-// number of bytes free. path and its parent folders need not exist. If the free space is not known,
-// CheckSpace returns nil.
-func CheckSpace(path string, bytes int64) error {
-	dir, err := filepath.Abs(path)
-	if err != nil {
-		return err
-	}
-	if _, free, ok := machine.DiskOf(dir); ok && free < bytes {
-		return fmt.Errorf("%s: it takes %d bytes and the disk has %d free", path, bytes, free)
-	}
-	return nil
+	return errors.Join(optional("sync", path, f.Sync), f.Close())
 }
 
 // DiskUse returns the size of all files below a folder, and when the newest one was written.

@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/paretopress/paretopress/internal/hidden"
 )
 
 // listFile is the file in which a folder lists what [Install] wrote there, so that a later result
@@ -40,7 +42,7 @@ func Stage(path string) (dir string, discard func(), err error) {
 	}
 	discard = func() {
 		if dir != "" {
-			_ = os.RemoveAll(dir)
+			_ = RemoveAll(dir)
 		}
 		for _, p := range made {
 			if os.Remove(p) != nil {
@@ -127,9 +129,9 @@ func Merge(from, path string, old []string) (err error) {
 	}
 	var moves [][2]string // from where to where
 	move := func(from, to string) error {
-		err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), step("rename", to))
+		err := os.MkdirAll(filepath.Dir(to), 0o755)
 		if err == nil {
-			err = os.Rename(from, to)
+			err = Rename(from, to)
 		}
 		if err == nil {
 			moves = append(moves, [2]string{from, to})
@@ -139,13 +141,13 @@ func Merge(from, path string, old []string) (err error) {
 	defer func() {
 		if err != nil {
 			for _, m := range slices.Backward(moves) {
-				if undo := os.Rename(m[1], m[0]); undo != nil {
+				if undo := retry(func() error { return os.Rename(m[1], m[0]) }); undo != nil {
 					err = fmt.Errorf("%w; %s has files that belong to %s: %w", err, away, path, undo)
 					return
 				}
 			}
 		}
-		_ = os.RemoveAll(away)
+		_ = RemoveAll(away)
 		for _, name := range slices.Concat(old, names) {
 			for dir := filepath.Dir(name); dir != "."; dir = filepath.Dir(dir) {
 				_ = os.Remove(filepath.Join(path, dir)) // which fails if it has files
@@ -184,10 +186,11 @@ func Free(folder string, old []string, names ...string) error {
 	return nil
 }
 
-// filesIn returns the names of all files below a folder, relative to it, sorted.
+// filesIn returns the names of all files below a folder, relative to it, sorted. It leaves out
+// junk: macOS moves "._x" by itself when x is moved.
 func filesIn(folder string) (names []string, err error) {
 	err = filepath.WalkDir(folder, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
+		if err != nil || d.IsDir() || hidden.IsJunk(d.Name()) {
 			return err
 		}
 		name, err := filepath.Rel(folder, path)

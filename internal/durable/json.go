@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/paretopress/paretopress/internal/fault"
@@ -14,7 +13,7 @@ import (
 // ReadJSON reads a JSON file into v. Errors name the file. If it is not JSON of the right form, the
 // error is [fault.ErrDamaged].
 func ReadJSON(name string, v any) error {
-	data, err := os.ReadFile(name)
+	data, err := ReadFile(name)
 	if err != nil {
 		return err
 	}

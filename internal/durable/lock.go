@@ -15,7 +15,8 @@ var ErrLocked = errors.New("durable: the file is locked")
 var held sync.Map
 
 // Lock takes the lock of the file at path, waiting until no other process or goroutine holds it. It
-// creates the file if necessary. The kernel releases the lock when the process ends.
+// creates the file if necessary. The lock is released when the process ends. On a disk without
+// locks, others may take 90 seconds to notice that.
 func Lock(path string) (unlock func(), err error) { return takeLock(path, true, true) }
 
 // TryLock is like Lock, but returns an error that wraps [ErrLocked] instead of waiting.
@@ -33,8 +34,11 @@ func takeLock(path string, exclusive, wait bool) (unlock func(), err error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := flock(f, exclusive, wait); err != nil {
+		if err := lockFile(f, exclusive, wait); err != nil {
 			f.Close()
+			if unsupported(err) {
+				return lockByMarker(path, exclusive, wait)
+			}
 			return nil, fmt.Errorf("lock %s: %w", path, err)
 		}
 		if same(f, path) {
@@ -56,7 +60,11 @@ func Locked(path string) bool {
 		return false
 	}
 	defer f.Close()
-	return errors.Is(flock(f, false, false), ErrLocked)
+	err = lockFile(f, false, false)
+	if unsupported(err) {
+		err = checkMarkers(path, false, nil)
+	}
+	return errors.Is(err, ErrLocked)
 }
 
 // same reports whether path still names f. Some programs remove a lock file when they release it,

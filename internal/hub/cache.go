@@ -105,17 +105,17 @@ func (f *fetch) linkBlob(commit, name, blob string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.Remove(pointer); err != nil && !errors.Is(err, fs.ErrNotExist) { // a dangling link
+	if err := durable.Remove(pointer); err != nil && !errors.Is(err, fs.ErrNotExist) { // a dangling link
 		return err
 	}
-	err = f.symlink(target, pointer)
-	if err != nil && !exists(pointer) {
+	_ = f.symlink(target, pointer) // Only the result counts: Wine reports success and makes no link.
+	if !exists(pointer) {
 		if blob, err = filepath.EvalSymlinks(blob); err != nil {
 			return err
 		}
-		err = f.link(blob, pointer)
+		_ = f.link(blob, pointer)
 	}
-	if err == nil || exists(pointer) { // another process may have done it
+	if exists(pointer) { // another process may have done it
 		return nil
 	}
 	return durable.WriteFrom(pointer, func(w io.Writer) error {

@@ -5,6 +5,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/hidden"
 )
 
 // dropDamaged removes the files of a model whose contents do not have the hash that names them in
@@ -12,7 +15,7 @@ import (
 func (f *fetch) dropDamaged(m Model) (dropped bool, err error) {
 	var paths []string
 	if f.ref.File == "" {
-		entries, err := os.ReadDir(m.Path)
+		entries, err := hidden.ReadDir(m.Path)
 		if err != nil {
 			return false, err
 		}
@@ -32,7 +35,7 @@ func (f *fetch) dropDamaged(m Model) (dropped bool, err error) {
 		f.report(Progress{File: filepath.Base(path), Note: "verifying the cache"})
 		whole, err := hashesTo(path, filepath.Base(target))
 		if err == nil && !whole {
-			dropped, err = true, os.Remove(f.repoPath("blobs", filepath.Base(target)))
+			dropped, err = true, durable.Remove(f.repoPath("blobs", filepath.Base(target)))
 		}
 		if err != nil {
 			return dropped, err

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/machine"
 )
 
 // blob is the content of a file.
@@ -174,7 +175,8 @@ func (f *fetch) download(ctx context.Context, commit string, b blob) error {
 				old = 0
 				continue
 			}
-			os.Remove(p.Name())
+			_ = p.Close() // Windows does not remove an open file.
+			_ = os.Remove(p.Name())
 			return fmt.Errorf("the file from %s has hash %.12s, want %.12s: it was removed; try again later", f.host, got, b.etag)
 		}
 		return explainFullDisk(durable.Finish(p.File, b.path), b)
@@ -266,7 +268,7 @@ func continues(resp *http.Response, from, end, size int64) bool {
 
 // explainFullDisk explains err if it is the error of a full disk.
 func explainFullDisk(err error, b blob) error {
-	if !errors.Is(err, syscall.ENOSPC) {
+	if !machine.IsErrno(err, syscall.ENOSPC) {
 		return err
 	}
 	return fmt.Errorf("the disk of %s is full: the part downloaded so far is kept, and the rest of %s can be downloaded when there is space", filepath.Dir(b.path), size(b.size))

@@ -7,12 +7,18 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+
+	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/hidden"
 )
 
 // Remove removes what a job of this kind has written into its folder, except for the names in keep.
 // Files that the table does not know stay, and so do the folders that hold them. It follows no link
 // to a folder.
 func (k Kind) Remove(folder string, keep ...string) error {
+	if err := durable.Sweep(folder, 0); err != nil { // A crash may have left a whole model there.
+		return err
+	}
 	for _, e := range table {
 		if e.in&k == 0 || slices.Contains(keep, e.name) {
 			continue
@@ -21,7 +27,7 @@ func (k Kind) Remove(folder string, keep ...string) error {
 		if dir != "" && !isFolder(filepath.Join(folder, dir)) {
 			continue
 		}
-		found, err := os.ReadDir(filepath.Join(folder, dir))
+		found, err := hidden.ReadDir(filepath.Join(folder, dir))
 		if err != nil {
 			return err
 		}
@@ -42,7 +48,7 @@ func RemoveModel(path string) error {
 	if isFolder(path) {
 		return entry{files: modelFiles}.remove(path)
 	}
-	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+	if err := durable.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -54,7 +60,7 @@ func (e entry) remove(path string) error {
 	case folder != isFolder(path):
 		return nil
 	case !folder:
-		return os.Remove(path)
+		return durable.Remove(path)
 	case e.job == 0:
 		return removeFiles(path, regexp.MustCompile("^(?:"+e.files+")$"))
 	}
@@ -66,6 +72,9 @@ func (e entry) remove(path string) error {
 
 // removeFiles removes the files below a folder whose names match, and folders that are then empty.
 func removeFiles(folder string, own *regexp.Regexp) error {
+	if err := durable.Sweep(folder, 0); err != nil {
+		return err
+	}
 	found, err := os.ReadDir(folder)
 	if err != nil {
 		return err
@@ -73,8 +82,8 @@ func removeFiles(folder string, own *regexp.Regexp) error {
 	for _, f := range found {
 		if path := filepath.Join(folder, f.Name()); f.IsDir() {
 			err = removeFiles(path, own)
-		} else if own.MatchString(f.Name()) {
-			err = os.Remove(path)
+		} else if own.MatchString(f.Name()) && !hidden.IsJunk(f.Name()) {
+			err = durable.Remove(path)
 		}
 		if err != nil {
 			return err
@@ -84,10 +93,8 @@ func removeFiles(folder string, own *regexp.Regexp) error {
 }
 
 func removeIfEmpty(folder string) error {
-	if left, err := os.ReadDir(folder); err != nil || len(left) > 0 {
-		return err
-	}
-	return os.Remove(folder)
+	_, err := durable.RemoveIfEmpty(folder)
+	return err
 }
 
 func isFolder(path string) bool {

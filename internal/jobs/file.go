@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -162,7 +161,7 @@ func (j Subnets) Write(folder string) error { return write(folder, jobdir.Subnet
 
 // ReadID reads the id of the job in a folder.
 func ReadID(folder string) (string, error) {
-	b, err := os.ReadFile(filepath.Join(folder, jobdir.ID))
+	b, err := durable.ReadFile(filepath.Join(folder, jobdir.ID))
 	return strings.TrimSpace(string(b)), err
 }
 
@@ -173,7 +172,7 @@ func WriteID(folder, id string) error {
 
 // read reads a job's file. what is the kind of folder, for errors.
 func read[T Run | Training | Subnets](folder, file, what string) (job T, err error) {
-	data, err := os.ReadFile(filepath.Join(folder, file))
+	data, err := durable.ReadFile(filepath.Join(folder, file))
 	if errors.Is(err, fs.ErrNotExist) {
 		return job, fault.Mark(fs.ErrNotExist, fault.Job("%s is not a %s: it has no %s", folder, what, file))
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -74,7 +73,7 @@ func (ln *Launcher) recordPlace(ctx context.Context, b *Backend, at catalog.Loca
 	}
 	path := filepath.Join(at.Folder, jobdir.Place)
 	if now == (Place{}) {
-		return os.Remove(path)
+		return durable.Remove(path)
 	}
 	return durable.Write(path, durable.EncodeJSON(now))
 }

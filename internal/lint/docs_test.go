@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -26,8 +27,8 @@ func TestReadmeTestCommand(t *testing.T) {
 	}
 }
 
-// TestReadmeInstallCommand checks that the README installs the command of this module.
-func TestReadmeInstallCommand(t *testing.T) {
+// TestReadmeQuickStart checks that the README begins with commands that work in a fresh clone.
+func TestReadmeQuickStart(t *testing.T) {
 	b, err := os.ReadFile(filepath.Join("..", "..", "README.md"))
 	if err != nil {
 		t.Fatal(err)
@@ -36,8 +37,10 @@ func TestReadmeInstallCommand(t *testing.T) {
 	if _, err := os.Stat(filepath.Join("..", "..", filepath.FromSlash(command), "main.go")); err != nil {
 		t.Error(err)
 	}
-	if line := "go install " + module + "/" + command + "@latest\n"; !strings.Contains(string(b), line) {
-		t.Errorf("README.md has no line %q", line)
+	got := regexp.MustCompile(`(?m)^    .*`).FindAllString(string(b), 3)
+	want := []string{"    go run ./" + command + " run", "    go test ./...", "    go install ./" + command}
+	if !slices.Equal(got, want) {
+		t.Errorf("README.md begins with the commands %q, want %q", got, want)
 	}
 }
 

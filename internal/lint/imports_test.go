@@ -117,7 +117,16 @@ var arrows = map[string][]string{
 	"evalworker/runtest":               {"evalworker/evaluator", "evalworker/front", "internal/jobdir", "internal/jobs", "internal/modeltest", "model", "search", "space", "workflows/payload"},
 	"evalworker/score":                 {"bank", "evalworker/builder", "evalworker/corpus", "evalworker/evaluator", "evalworker/evaluator/llama", "evalworker/front", "evalworker/host", "evalworker/rundir", "evalworker/task", "evalworker/training", "evalworker/writer", "export", "internal/durable", "internal/fault", "internal/jobdir", "internal/jobs", "level", "model", "model/imatrix", "model/tokenizer", "nas", "objective", "workflows/payload", "search", "space"},
 	"evalworker/survey":                {"internal/jobs", "internal/packed", "level", "model", "report", "search"},
+	"internal/hidden":                  {},
 	"internal/release":                 {},
+}
+
+// mayUseSystem reports whether imp is one of the packages that hide the differences between
+// systems and disks. Every package that is not pure may import them, as it may import os.
+func mayUseSystem(dir, imp string) bool {
+	_, pure := only[dir]
+	return !pure && !within(dir, "workflows") &&
+		slices.Contains([]string{"internal/command", "internal/durable", "internal/hidden", "internal/machine"}, imp)
 }
 
 // tests lists the packages that the tests of a package may import in addition.
@@ -199,7 +208,7 @@ func TestImportArrows(t *testing.T) {
 			if within(imp, module) {
 				inner := path.Join(".", strings.TrimPrefix(imp, module))
 				test := strings.HasSuffix(file, "_test.go") && (inner == dir || slices.Contains(tests[dir], inner))
-				if !test && !slices.Contains(allowed, inner) {
+				if !test && !slices.Contains(allowed, inner) && !mayUseSystem(dir, inner) {
 					t.Errorf("%s: %s may not import %s", file, dir, inner)
 				}
 				continue

@@ -1,18 +1,18 @@
-//go:build !unix
+//go:build !unix && !windows
 
 package machine
 
 import (
-	"io"
+	"errors"
 	"os"
 )
 
-// Map reads the first size bytes of f into memory. A mapped file could not be replaced on this
-// system.
-func Map(f *os.File, size int) (data []byte, free func() error, err error) {
-	data = make([]byte, size)
-	if _, err := io.ReadFull(f, data); err != nil {
-		return nil, nil, err
-	}
-	return data, func() error { return nil }, nil
+const mappedFilesCanBeReplaced = false
+
+func mapFile(*os.File, int) (data []byte, free func() error, err error) {
+	return nil, nil, errors.ErrUnsupported
+}
+
+func mapMemory(size int) (data []byte, free func() error, err error) {
+	return make([]byte, size), func() error { return nil }, nil
 }

@@ -11,3 +11,5 @@ func SameDisk(a, b string) bool { return false }
 func physicalMemory() (bytes uint64, ok bool) { return 0, false }
 
 func freeMemory() (bytes uint64, ok bool) { return 0, false }
+
+func mountOf(path string) Mount { return Mount{Path: path} }

@@ -173,7 +173,7 @@ func (p *publication) makeMLX(ctx context.Context, missing []string, targets map
 			if made.Files, err = exportedTo(p.mlxPath(size)); err != nil {
 				return err
 			}
-			return errors.Join(p.writeRecord(made), os.RemoveAll(filepath.Join(run, file.Path))) // which the run can write again
+			return errors.Join(p.writeRecord(made), durable.RemoveAll(filepath.Join(run, file.Path))) // which the run can write again
 		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", size, err)

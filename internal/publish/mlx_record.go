@@ -15,6 +15,7 @@ import (
 	"github.com/paretopress/paretopress/internal/collection"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/objective"
 )
@@ -122,7 +123,7 @@ var errMLXFolder = errors.New("it holds folders for MLX, which publish --deploya
 
 // holdsMLX reports whether a folder is that of a size for MLX, or has one in it.
 func holdsMLX(folder string) bool {
-	names, _ := fs.Glob(os.DirFS(folder), "*/"+collection.ManifestFile) // the pattern is well-formed
+	names, _ := fs.Glob(hidden.FS(os.DirFS(folder)), "*/"+collection.ManifestFile) // the pattern is well-formed
 	return slices.ContainsFunc(append(names, collection.ManifestFile), func(name string) bool {
 		var r mlxRecord
 		return durable.ReadJSON(filepath.Join(folder, name), &r) == nil && r.Runtime == export.FormatMLX

@@ -15,6 +15,7 @@ import (
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/collection"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -88,7 +89,7 @@ type snapshot struct{ fs.FS }
 func (s snapshot) ReadFile(name string) ([]byte, error) { return fs.ReadFile(s.FS, name) }
 
 func (s snapshot) Glob(pattern string) []string {
-	names, _ := fs.Glob(s.FS, pattern) // a malformed pattern matches nothing
+	names, _ := fs.Glob(hidden.FS(s.FS), pattern) // a malformed pattern matches nothing
 	return names
 }
 

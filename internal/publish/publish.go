@@ -100,6 +100,9 @@ func (p *publication) publish(ctx context.Context) (err error) {
 	if liesIn(p.Catalog.Data, folder) {
 		return fault.BadSetting("out", "%s holds the data folder, and is only for what is published: take another folder", p.Out)
 	}
+	if err := p.Catalog.CheckWritable(catalog.Where{Out: folder}); err != nil {
+		return err
+	}
 	unlock, err := registry(p.Catalog).Lock(folder)
 	if errors.Is(err, durable.ErrLocked) {
 		return fmt.Errorf("--out: another publish is writing to %s: wait until it ends", p.Out)

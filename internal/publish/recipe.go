@@ -17,6 +17,7 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/model"
@@ -155,6 +156,9 @@ func (p *publication) openFolder(folder string) (err error) {
 	if p.Split != "" || c.Pattern == "" { // only a new collection has no pattern
 		if c.Split, err = jobs.ParseSize(cmp.Or(p.Split, DefaultSplit)); err != nil {
 			return fault.BadSetting("split", "%w", err)
+		}
+		if most := machine.MountOf(c.Folder).MaxFileSize(); cmp.Or(c.Split, hub.MaxFileBytes) > most {
+			c.Split = most
 		}
 		if c.Split != 0 && c.Split < leastSplit {
 			return fault.BadSetting("split", "%s is too small, want a size like 4GB", p.Split)

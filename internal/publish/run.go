@@ -107,7 +107,7 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 	}
 	// The collection has the files now. The run can write its copies again from the bank.
 	for _, f := range result.Files {
-		if err := os.Remove(filepath.Join(folder, f.Path)); err != nil {
+		if err := durable.Remove(filepath.Join(folder, f.Path)); err != nil {
 			p.Say("warning %s", ui.OneLine(err))
 		}
 	}

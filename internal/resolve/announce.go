@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"slices"
@@ -41,7 +42,7 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	if on.Pointless != nil && !p.Force {
 		return on.Pointless
 	}
-	if err := checkDisk(p.Folder, on.Files); err != nil {
+	if err := cmp.Or(checkDisk(p.Folder, on.Files), p.checkFileSize(on.Largest)); err != nil {
 		return err
 	}
 	if other, _ := rs.Catalog.Writer(p.named); other != "" && catalog.Exists(p.named) { // only for a note

@@ -1,12 +1,12 @@
 package resolve
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/hidden"
 )
 
 // FindBank returns the folder of the bank that a user names: by that folder, by a name that bank ls
@@ -20,7 +20,7 @@ func (rs *Resolver) FindBank(name string) string {
 	if catalog.Exists(filepath.Join(folder, name)) {
 		return filepath.Join(folder, name)
 	}
-	entries, _ := os.ReadDir(folder) // there may be no banks yet
+	entries, _ := hidden.ReadDir(folder) // there may be no banks yet
 	var found []string
 	for _, e := range entries {
 		if path := filepath.Join(folder, e.Name()); strings.HasPrefix(e.Name(), name) && bank.Exists(path) {

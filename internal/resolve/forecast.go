@@ -7,7 +7,6 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/forecast"
 	"github.com/paretopress/paretopress/evalworker/host"
-	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/internal/ui"
 )
 
@@ -57,26 +56,4 @@ func DiskText(f forecast.Forecast) string {
 		text += fmt.Sprintf(", at most %s if the search asks for every level", ui.Megabytes(f.DiskMost))
 	}
 	return text
-}
-
-// CheckDisks returns an error if the file systems of two folders, which may be one, lack room for
-// what a run will write: levels to its bank, files to its own folder.
-func CheckDisks(bank string, levels int64, folder string, files int64) error {
-	a, _, known := machine.DiskOf(bank)
-	if b, _, ok := machine.DiskOf(folder); known && ok && machine.SameDisk(a, b) {
-		return checkDisk(bank, levels+files)
-	}
-	if err := checkDisk(folder, files); err != nil {
-		return err
-	}
-	return checkDisk(bank, levels)
-}
-
-// checkDisk returns an error if the file system of a folder, which need not exist yet, lacks room.
-func checkDisk(folder string, bytes int64) error {
-	folder, free, ok := machine.DiskOf(folder)
-	if ok && bytes > free {
-		return fmt.Errorf("the run will write %s below %s, where %s are free: choose another disk with --data, --bank and --out", ui.Megabytes(bytes), folder, ui.Megabytes(free))
-	}
-	return nil
 }

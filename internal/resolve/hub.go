@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/ui"
@@ -86,11 +87,9 @@ func Absent(name string) string {
 	text := fmt.Sprintf("there is no file or folder %s here", name)
 	if folder := filepath.Dir(name); folder != "." {
 		var names []string
-		entries, err := os.ReadDir(folder)
+		entries, err := hidden.ReadDir(folder)
 		for _, e := range entries {
-			if !strings.HasPrefix(e.Name(), ".") {
-				names = append(names, e.Name())
-			}
+			names = append(names, e.Name())
 		}
 		const most = 4
 		switch {

@@ -26,6 +26,9 @@ func (rs *Resolver) CompleteSize(ctx context.Context, r *RunRequest) error {
 	if err := rs.takeNamed(r); err != nil {
 		return err
 	}
+	if err := rs.checkWritable(*r); err != nil {
+		return err
+	}
 	rs.before = func(l *hub.Lacking) error { return rs.lookAhead(*r, l) }
 	if err := rs.sizePresets(ctx, r); err != nil {
 		return err

@@ -20,6 +20,7 @@ type SizeCheck struct {
 	Remarks   []string // for the user, each with a word of its own before it
 	Pointless error    // why the run can bring nothing; nil: it can
 	Files     int64    // bytes of all files that the run will write
+	Largest   int64    // bytes of the largest of them, at most
 }
 
 // CheckSizes looks at the sizes of a model and of what a job makes of it.
@@ -55,6 +56,7 @@ func CheckSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on 
 			on.Note("note    the largest mix of --types takes %s, less than %s", ui.Megabytes(largest), ui.Megabytes(size))
 		}
 		on.Files += min(size, largest)
+		on.Largest = max(on.Largest, min(size, largest))
 	}
 	on.fit(job, sizes, whole)
 	return on
@@ -87,6 +89,7 @@ func (l *SizeCheck) fitMemory(job jobs.Run, ck *model.Checkpoint) {
 	if err != nil || job.Deployable != jobs.DeployableGGUF {
 		return
 	}
+	l.Largest = min(l.Files, memory)
 	whole, err := price.MemoryAt(ck, &jobs.Cache{Context: job.ContextTokens(ck.Config().MaxPositions), Keys: "f16", Values: "f16"})
 	if err == nil && whole.Total() <= memory && job.Speed == 0 {
 		l.Note("fits    the model takes %s of memory as it is, with a cache in f16, and fits into %s uncompressed", ui.Megabytes(whole.Total()), job.Memory)

@@ -27,6 +27,9 @@ var subnetsShape = shape[jobs.Subnets]{kind: catalog.Subnets, read: jobs.ReadSub
 
 // PlanSubnets derives the job's id and folder from the job and checks what the folder holds.
 func (rs *Resolver) PlanSubnets(ctx context.Context, r Request[jobs.Subnets]) (SubnetsPlan, error) {
+	if err := rs.Catalog.CheckWritable(r.Where); err != nil {
+		return SubnetsPlan{}, err
+	}
 	if r.Resume && r.Out != "" {
 		return subnetsShape.begun(rs, r)
 	}

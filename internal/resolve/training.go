@@ -23,6 +23,9 @@ var trainingShape = shape[jobs.Training]{catalog.Training, jobs.ReadTraining, fu
 // PlanTraining derives the training's id and folder from the job and checks what the folder holds.
 // As for runs, --resume begins a job that is named and has not begun.
 func (rs *Resolver) PlanTraining(ctx context.Context, r Request[jobs.Training]) (TrainingPlan, error) {
+	if err := rs.Catalog.CheckWritable(r.Where); err != nil {
+		return TrainingPlan{}, err
+	}
 	named := r.File || r.types("model", "text", "config")
 	if r.Resume && r.Out != "" && !named {
 		p, err := trainingShape.begun(rs, r)

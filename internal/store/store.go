@@ -27,6 +27,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,6 +36,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/machine"
 )
 
@@ -160,9 +162,9 @@ func (s *Store) Put(ctx context.Context, name string, data []byte) error {
 }
 
 // Claim writes an object unless there is one of that name, and returns what is there then. Callers
-// that claim a name at the same time all see the same object, except on disks without hard links
-// and in services without conditional writes, where the last may win. The name consists of
-// lower-case letters, digits, dots and slashes.
+// that claim a name at the same time all see the same object, except in services without
+// conditional writes, where the last may win. The name consists of lower-case letters,
+// digits, dots and slashes.
 func (s *Store) Claim(ctx context.Context, name string, data []byte) ([]byte, error) {
 	err := s.write(ctx, name, func(ctx context.Context) error {
 		if s.dir != "" { // where the library looks first and writes then
@@ -215,7 +217,7 @@ func (s *Store) put(ctx context.Context, name string, once bool, content func() 
 		if err != nil {
 			return err
 		}
-		err = s.bucket.Upload(ctx, name, from, &blob.WriterOptions{ContentType: "application/octet-stream"})
+		err = s.bucket.Upload(ctx, s.key(name), from, &blob.WriterOptions{ContentType: "application/octet-stream"})
 		if s.dir != "" && code(err) == gcerrors.NotFound { // somebody has removed the file on its way
 			err = errors.New(err.Error()) // so that it is tried again
 		}
@@ -223,10 +225,23 @@ func (s *Store) put(ctx context.Context, name string, once bool, content func() 
 	})
 }
 
+// key returns the name under which the bucket keeps an object. Names of levels such as "wanda-2:4"
+// have a colon, which exFAT and SMB shares refuse. A folder therefore gets the escape that the blob
+// library uses on Windows, and undoes in every listing. Files of earlier versions keep their names.
+func (s *Store) key(name string) string {
+	if s.dir == "" || !strings.Contains(name, ":") {
+		return name
+	}
+	if _, err := os.Stat(filepath.Join(s.dir, filepath.FromSlash(name))); err == nil {
+		return name
+	}
+	return strings.ReplaceAll(name, ":", "__0x3a__")
+}
+
 // Has reports whether there is an object of that name.
 func (s *Store) Has(ctx context.Context, name string) (ok bool, err error) {
 	err = s.patiently(ctx, "look for "+name, func(ctx context.Context) (err error) {
-		ok, err = s.bucket.Exists(ctx, name)
+		ok, err = s.bucket.Exists(ctx, s.key(name))
 		return err
 	})
 	return ok, err
@@ -235,7 +250,7 @@ func (s *Store) Has(ctx context.Context, name string) (ok bool, err error) {
 // Get returns the content of an object. If there is none the error wraps [ErrNotFound].
 func (s *Store) Get(ctx context.Context, name string) (data []byte, err error) {
 	err = s.patiently(ctx, "read "+name, func(ctx context.Context) (err error) {
-		data, err = s.bucket.ReadAll(ctx, name)
+		data, err = s.bucket.ReadAll(ctx, s.key(name))
 		return err
 	})
 	return data, err
@@ -243,7 +258,7 @@ func (s *Store) Get(ctx context.Context, name string) (data []byte, err error) {
 
 // Remove removes an object. There may be none.
 func (s *Store) Remove(ctx context.Context, name string) error {
-	err := s.patiently(ctx, "remove "+name, func(ctx context.Context) error { return s.bucket.Delete(ctx, name) })
+	err := s.patiently(ctx, "remove "+name, func(ctx context.Context) error { return s.bucket.Delete(ctx, s.key(name)) })
 	if errors.Is(err, ErrNotFound) {
 		return nil
 	}
@@ -280,7 +295,7 @@ func (s *Store) Entries(ctx context.Context, prefix string) (list []Entry, err e
 			if err != nil {
 				return err
 			}
-			if s.dir == "" || !unfinished.MatchString(o.Key) {
+			if s.dir == "" || !unfinished.MatchString(o.Key) && !slices.ContainsFunc(strings.Split(o.Key, "/"), hidden.Is) {
 				list = append(list, Entry{strings.TrimPrefix(o.Key, prefix), o.Size, o.ModTime})
 			}
 		}
@@ -297,9 +312,8 @@ func (s *Store) Ping(ctx context.Context) error {
 	return err
 }
 
-// unfinished matches the temporary names that the blob library and package durable give a file
-// until it is whole.
-var unfinished = regexp.MustCompile(`\.[0-9a-f]+\.tmp$|(^|/)\.tmp-[^/]*$`)
+// unfinished matches the temporary names that the blob library gives a file until it is whole.
+var unfinished = regexp.MustCompile(`\.[0-9a-f]+\.tmp$`)
 
 // Objects begins the names of the objects that are named by their own digest.
 const Objects = "objects/"

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/paretopress/paretopress/export"
+	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
 )
@@ -27,7 +28,7 @@ func plainFile(ck *model.Checkpoint, held packed.GGMLType) (f file, remove func(
 	if err != nil {
 		return f, nil, err
 	}
-	remove = func() { _ = os.RemoveAll(dir) }
+	remove = func() { _ = durable.RemoveAll(dir) }
 	made, err := export.PlainGGUF(filepath.Join(dir, "model.gguf"), ck, held)
 	if err != nil {
 		remove()

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/internal/device"
+	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/llama"
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
@@ -82,7 +83,7 @@ func (s *Stopwatch) Types(ctx context.Context, t *device.Table, kinds []packed.G
 	if err != nil {
 		return err
 	}
-	remove := func() { _ = os.RemoveAll(dir) }
+	remove := func() { _ = durable.RemoveAll(dir) }
 	defer remove()
 	s.runtime.cleanups = append(s.runtime.cleanups, remove)
 	thin := device.Shape{Hidden: 256, FFN: 256, Blocks: 64}

@@ -88,7 +88,7 @@ func (l *Lease) Publish(info Info) error {
 // Unpublish removes the published addresses, so that nobody connects to a server that is about to
 // stop.
 func (l *Lease) Unpublish() error {
-	if err := os.Remove(filepath.Join(l.dir, infoFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := durable.Remove(filepath.Join(l.dir, infoFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("lease: %w", err)
 	}
 	return nil
@@ -113,7 +113,7 @@ func Lookup(dir string) (Info, bool) {
 
 // read reads the published information of dir.
 func read(dir string) (Info, error) {
-	b, err := os.ReadFile(filepath.Join(dir, infoFile))
+	b, err := durable.ReadFile(filepath.Join(dir, infoFile))
 	if err != nil {
 		return Info{}, err
 	}
