@@ -42,8 +42,8 @@ type Options struct {
 	Data string
 	// Client makes [Compress] a workflow on its Temporal server. This process works on it, and so
 	// may other workers that see the same folders. The job has its own task queue, so that calls do
-	// not work on each other's jobs. If the server is lost for a minute, the call returns
-	// [ErrUnavailable].
+	// not work on each other's jobs. If the server is lost, the call says so through Logger and
+	// Progress, and waits for it until the context ends.
 	Client client.Client
 	// Threads is the number of threads that compute; by default one for each CPU.
 	Threads int

@@ -24,17 +24,18 @@ import (
 const (
 	pollInterval   = 500 * time.Millisecond // between two requests for a workflow's progress
 	requestTimeout = 10 * time.Second       // of one request to the server
-	outageLimit    = time.Minute            // how long a call waits for a server that it has lost
+	warnInterval   = time.Minute            // between two warnings about a lost server
 )
 
 // serverCall is a call of [Compress] that runs as a workflow.
 type serverCall struct {
 	*ui.Console
-	client  client.Client
-	id      string // of the workflow
-	options evalworker.Options
-	workers map[string]*evalworker.Worker // by the queue that each one polls
-	lostAt  time.Time                     // It is zero while the server answers.
+	client   client.Client
+	id       string // of the workflow
+	options  evalworker.Options
+	workers  map[string]*evalworker.Worker // by the queue that each one polls
+	lostAt   time.Time                     // It is zero while the server answers.
+	warnedAt time.Time
 }
 
 // onServer starts the workflow of a run or attaches to it, and works on it until it ends.
@@ -52,10 +53,7 @@ func onServer(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, c cl
 		return end, ui.OrInterrupted(ctx, err)
 	}
 	end, err = s.follow(ctx)
-	if err != nil && ctx.Err() != nil && !s.lostAt.IsZero() {
-		return end, fmt.Errorf("%w: %w", ctx.Err(), s.errLost())
-	}
-	return end, ui.OrInterrupted(ctx, err)
+	return end, s.explain(ctx, err)
 }
 
 // errNoServer takes its cause as text, so that a request's timeout is not mistaken for the caller's.
@@ -64,8 +62,13 @@ func errNoServer(cause string) error {
 		fmt.Errorf("the Temporal server does not answer (%s); repeat the call when it is back", cause))
 }
 
-func (s *serverCall) errLost() error {
-	return errNoServer(fmt.Sprintf("for %v now", time.Since(s.lostAt).Round(time.Second)))
+// explain adds the outage to the error of a call whose context ended during one.
+func (s *serverCall) explain(ctx context.Context, err error) error {
+	if err == nil || ctx.Err() == nil || s.lostAt.IsZero() {
+		return ui.OrInterrupted(ctx, err)
+	}
+	lost := errNoServer(fmt.Sprintf("for %v now", time.Since(s.lostAt).Round(time.Second)))
+	return fmt.Errorf("%w: %w", ctx.Err(), lost)
 }
 
 // describe returns the running workflow with an id, or the zero value if there is none.
@@ -138,7 +141,7 @@ func (s *serverCall) workOn(queue string) error {
 	return s.workers[queue].Start()
 }
 
-// follow reports the progress of the workflow until it ends or the server is lost.
+// follow reports the progress of the workflow until it ends.
 func (s *serverCall) follow(ctx context.Context) (end payload.RunResult, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -169,7 +172,8 @@ func (s *serverCall) poll(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
-		return s.reportOutage(err)
+		s.reportOutage(err)
+		return nil
 	case !s.lostAt.IsZero():
 		s.lostAt = time.Time{}
 		s.Say("note    the Temporal server answers again")
@@ -183,21 +187,19 @@ func (s *serverCall) poll(ctx context.Context) error {
 	return nil
 }
 
-// reportOutage tells the caller of a failed request. It returns an error after outageLimit.
-func (s *serverCall) reportOutage(cause error) error {
+// reportOutage tells the caller of a failed request. The call keeps waiting, so that a job of many
+// hours survives a restart of its server.
+func (s *serverCall) reportOutage(cause error) {
 	if s.lostAt.IsZero() {
-		s.lostAt = time.Now()
-		s.Say("warning the Temporal server does not answer (%s); waiting up to %v for it", ui.OneLine(cause), outageLimit)
+		s.lostAt, s.warnedAt = time.Now(), time.Time{}
 	}
-	waited := time.Since(s.lostAt)
-	if waited >= outageLimit {
-		return s.errLost()
+	if time.Since(s.warnedAt) >= warnInterval {
+		s.warnedAt = time.Now()
+		s.Say("warning the Temporal server does not answer (%s); the job continues when it is back", ui.OneLine(cause))
 	}
 	s.Watch("disconnected", payload.Progress{
-		Done: int64(waited.Seconds()), Total: int64(outageLimit.Seconds()), Unit: "seconds",
-		Note: "the Temporal server does not answer",
+		Done: int64(time.Since(s.lostAt).Seconds()), Unit: "seconds", Note: "the Temporal server does not answer",
 	})
-	return nil
 }
 
 func (s *serverCall) reportProgress(ctx context.Context) {

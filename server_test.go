@@ -39,11 +39,15 @@ func TestLostServerIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		last, began := "", time.Now()
 		rs.Watch = func(step string, _ payload.Progress) { last = step }
-		_, err := (&serverCall{Console: rs.Console, client: silentServer{}}).follow(t.Context())
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+		defer cancel()
+		call := &serverCall{Console: rs.Console, client: silentServer{}}
+		_, err := call.follow(ctx)
+		err = call.explain(ctx, err)
 		require.ErrorIs(t, err, ErrUnavailable)
-		require.NotErrorIs(t, err, context.DeadlineExceeded)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.Equal(t, "disconnected", last)
-		require.Equal(t, 1, strings.Count(log.String(), "does not answer"))
-		require.InDelta(t, 70, time.Since(began).Seconds(), 10)
+		require.Equal(t, 3, strings.Count(log.String(), "does not answer"))
+		require.Equal(t, 3*time.Minute, time.Since(began))
 	})
 }
