@@ -214,15 +214,16 @@ func unplaced(paths string) string {
 // placed matches a path that starts at a folder of this machine, in a word of a command.
 var placed = regexp.MustCompile(`(^|[=,])(?:~|\.{1,2}|[A-Za-z]:)?[/\\][^,=]*`)
 
-// shellWord matches a word of a command as the program quotes it.
-var shellWord = regexp.MustCompile(`(?:'[^']*'|\\'|[^\s'\\])+`)
+// shellWord matches a word of a command as the program quotes it, on Unix or on Windows.
+var shellWord = regexp.MustCompile(`(?:'[^']*'|"[^"]*"|\\'|[^\s'])+`)
 
 // unplacedCommand shortens every path in a command line to its last element.
 func unplacedCommand(line string) string {
 	return shellWord.ReplaceAllStringFunc(line, func(word string) string {
-		quoted := strings.HasPrefix(word, "'")
+		quote := word[:1]
+		quoted := len(word) > 1 && (quote == "'" || quote == `"`)
 		if quoted {
-			word = strings.Trim(strings.ReplaceAll(word, `'\''`, "\x00"), "'")
+			word = strings.TrimSuffix(strings.ReplaceAll(word[1:], `'\''`, "\x00"), quote)
 		}
 		word = placed.ReplaceAllStringFunc(word, func(p string) string {
 			before := ""
@@ -232,7 +233,7 @@ func unplacedCommand(line string) string {
 			return before + path.Base(strings.ReplaceAll(p, "\\", "/"))
 		})
 		if quoted {
-			word = "'" + strings.ReplaceAll(word, "\x00", `'\''`) + "'"
+			word = quote + strings.ReplaceAll(word, "\x00", `'\''`) + quote
 		}
 		return word
 	})

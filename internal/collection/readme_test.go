@@ -1,6 +1,7 @@
 package collection
 
 import (
+	"runtime"
 	"strings"
 	"testing"
 
@@ -55,10 +56,14 @@ func TestReadme(t *testing.T) {
 func TestReadmeOfPartsSearchesAndAnswers(t *testing.T) {
 	m := largeModel()
 	m.Files, m.Settings = m.Files[1:3], map[string]string{"text": "my text.txt"}
+	text := "'my text.txt'"
+	if runtime.GOOS == "windows" {
+		text = `"my text.txt"`
+	}
 	m.Files[0].Parts = []Part{{Name: "n-Q3_K_M-00001-of-00002.gguf"}, {Name: "n-Q3_K_M-00002-of-00002.gguf"}}
 	m.Files[0].Search, m.Files[1].Answers, m.Files[1].Tokens = "--time 2h", "ends with <eos>", 20440
 	checkPage(t, m, "| 16 or 24 GB |", "9.00 GB in 2 parts", "--merge n-Q3_K_M-00001-of-00002.gguf n-Q3_K_M.gguf", "!ollama run hf.co", "FROM \"./n-Q3_K_M.gguf\"\nPARAMETER num_ctx 8192\n", "!&&",
-		"- **Q4_K_M**: ends with \\<eos>", "10,220 to 20,440 tokens", "--sizes Q3_K_M --text 'my text.txt' --time 2h --out", "--sizes Q4_K_M --text 'my text.txt' --out")
+		"- **Q4_K_M**: ends with \\<eos>", "10,220 to 20,440 tokens", "--sizes Q3_K_M --text "+text+" --time 2h --out", "--sizes Q4_K_M --text "+text+" --out")
 	m.Repo = ""
 	checkPage(t, m, "llama-server -m n-Q3_K_M-00001-of-00002.gguf -c 8192", "lms import --copy n-Q3_K_M.gguf", "!me/n-GGUF")
 }

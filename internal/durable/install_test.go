@@ -155,6 +155,9 @@ func TestCovers(t *testing.T) {
 	if err := errors.Join(os.Symlink(filepath.Dir(source), link), os.Symlink(source, linked)); err != nil {
 		t.Skip(err)
 	}
+	if _, err := os.Lstat(link); err != nil {
+		t.Skip("this system only pretends to make symbolic links: ", err)
+	}
 	for path, want := range map[string]bool{
 		source: true, filepath.Dir(source): true, filepath.Dir(source) + "/": true, filepath.Join(dir, "models"): true, dir: true, link: true, linked: true,
 		filepath.Join(dir, "models", "other"): false, filepath.Join(dir, "models", "m", "new"): false, filepath.Join(dir, "link"): false,

@@ -66,6 +66,8 @@ func TestLockOfRemovedFile(t *testing.T) {
 	}()
 	time.Sleep(20 * time.Millisecond) // the other goroutine waits for the lock of the file that is removed
 	if err := os.Remove(path); err != nil {
+		unlock()
+		(<-taken)()
 		t.Skipf("a file that is open cannot be removed here: %v", err)
 	}
 	unlock()

@@ -53,7 +53,7 @@ func (j Run) CommandLine() (string, error) {
 var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./:=@%+,-]+$`)
 
 // plainOnWindows matches words that neither cmd.exe nor PowerShell changes.
-var plainOnWindows = regexp.MustCompile(`^[A-Za-z0-9_./:=+\\-]+$`)
+var plainOnWindows = regexp.MustCompile(`^[A-Za-z0-9_./:=+\\-][A-Za-z0-9_./:=+@\\-]*$`)
 
 // ShellWord quotes a word for this system's shells if it needs that.
 func ShellWord(s string) string { return shellWord(s, runtime.GOOS == "windows") }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	"github.com/paretopress/paretopress/internal/durable"
@@ -83,6 +84,9 @@ func tryClaim(path string, me owner) (release func(), err error) {
 		if unlock, err := durable.TryLock(lock); err == nil {
 			_ = os.Remove(lock) // A lock file that stays does no harm.
 			unlock()
+			if runtime.GOOS == "windows" { // It removes a file only while nobody has it open.
+				_ = os.Remove(lock)
+			}
 		}
 	}, nil
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -327,6 +328,9 @@ func TestUnfinishedObjects(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"a"}, names)
 
+	if runtime.GOOS == "windows" {
+		return // Nobody can remove a file there while it is being written.
+	}
 	tries := 0
 	err = s.put(t.Context(), "costs/d", true, func() (io.Reader, error) {
 		if tries++; tries > 1 {
