@@ -80,7 +80,7 @@ func TestFitnessCommandCostsOneCandidate(t *testing.T) {
 	f := runtest.DecodeFront(t, folder)
 	require.Equal(t, 2, f.Failed)
 	require.Regexp(t, `^candidate [0-9a-f]{12}: sh had no result after 2s$`, f.Failures[0])
-	require.Contains(t, f.Failures[1], `sh printed "nonsense" last`)
+	require.Contains(t, f.Failures[1], `sh printed no JSON object or Python dict; its last line was "nonsense"`)
 }
 
 // TestCommandMustBeAllowed calls the activity as anybody can who reaches a worker's server.

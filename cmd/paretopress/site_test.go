@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -13,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/paretopress/paretopress/internal/durable"
 )
 
 // site is a laptop, a server and some workers that share nothing but the network and a bucket.
@@ -114,6 +117,14 @@ func (s *site) loseFolder() {
 
 // resume goes on with the run after its command was killed, or begins it if it had not got so far.
 func (s *site) resume() {
+	// A kill in the middle of a write leaves a temporary file, which a run removes only when it is
+	// ten minutes old. No other fault may leave one.
+	_ = filepath.WalkDir(s.out, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.IsDir() {
+			_ = durable.Sweep(path, 0)
+		}
+		return nil
+	})
 	if s.id != "" {
 		s.home = s.on("laptop", nil, "jobs", "watch", s.id)
 	} else if _, err := os.Stat(filepath.Join(s.out, "job.yaml")); err != nil {

@@ -35,6 +35,7 @@ const arbiter = "1f5daadd"
 // another package and leaves an alias behind belongs here.
 var harmless = []string{
 	"./evalworker/corpus.Latest: value changed", // It is defined as the newest way to read texts.
+	"./export.RotationNote: value changed",      // It is a sentence for people.
 }
 
 var moduleRoot = filepath.Join("..", "..")

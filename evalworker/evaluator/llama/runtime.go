@@ -67,6 +67,15 @@ func (r *fileRuntime) String() string {
 	return fmt.Sprintf("llama.cpp %s on %s", r.child.Library.Version, r.device.Name)
 }
 
+// discard removes temporary files that the child has mapped, as soon as the system allows it.
+func (r *fileRuntime) discard(remove func()) {
+	if runtime.GOOS == "windows" {
+		r.cleanups = append(r.cleanups, remove)
+		return
+	}
+	remove()
+}
+
 func (r *fileRuntime) Close() {
 	r.child.Close()
 	for _, cleanup := range r.cleanups {
@@ -91,8 +100,7 @@ func (r *fileRuntime) Load(ctx context.Context, ck *model.Checkpoint) (ends []in
 		if err != nil {
 			return nil, err
 		}
-		defer remove() // the child has mapped it then
-		r.cleanups = append(r.cleanups, remove)
+		defer r.discard(remove)
 		a.Path = f.path
 	}
 	if r.device.GPU && !r.onCPU {

@@ -83,9 +83,7 @@ func (s *Stopwatch) Types(ctx context.Context, t *device.Table, kinds []packed.G
 	if err != nil {
 		return err
 	}
-	remove := func() { _ = durable.RemoveAll(dir) }
-	defer remove()
-	s.runtime.cleanups = append(s.runtime.cleanups, remove)
+	defer s.runtime.discard(func() { _ = durable.RemoveAll(dir) })
 	thin := device.Shape{Hidden: 256, FFN: 256, Blocks: 64}
 	probes := []*probe{{shape: thin, kind: packed.Q8_0}}
 	for _, kind := range slices.Concat([]packed.GGMLType{packed.Q8_0, packed.F16}, kinds) {
