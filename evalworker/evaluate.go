@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/remote"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -34,7 +34,7 @@ type pendingTrial struct {
 //
 // If a candidate's output is not finite, its score says so. That is a result, not an error.
 func (w *Workbench) Evaluate(ctx context.Context, in payload.EvaluateInput, report Reporter) (payload.EvaluateResult, error) {
-	began := time.Now()
+	elapsed := machine.Stopwatch()
 	var out payload.EvaluateResult
 	r, err := rundir.Open(in.Folder)
 	if err != nil {
@@ -105,7 +105,7 @@ func (w *Workbench) Evaluate(ctx context.Context, in payload.EvaluateInput, repo
 	if len(todo) > 0 {
 		err = w.score(ctx, r, part, todo, &out, report)
 	}
-	out.Seconds = time.Since(began).Seconds()
+	out.Seconds = elapsed().Seconds()
 	return out, err
 }
 

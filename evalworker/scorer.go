@@ -13,6 +13,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/score"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -152,7 +153,7 @@ func (g *scorer) scoreChunk(ctx context.Context, group []*pendingTrial, candidat
 	if err != nil {
 		return err
 	}
-	began, first := time.Now(), g.progress.Done
+	elapsed, first := machine.Stopwatch(), g.progress.Done
 	outcomes, err := g.slot.Score(ctx, windows, teacher, scored, func(done int) {
 		g.progress.Done = first + int64(done)
 		g.report(g.progress)
@@ -160,7 +161,7 @@ func (g *scorer) scoreChunk(ctx context.Context, group []*pendingTrial, candidat
 	if err != nil {
 		return err
 	}
-	took := time.Since(began).Seconds()
+	took := elapsed().Seconds()
 	for i, o := range outcomes {
 		live[i].add(o, took/float64(len(live)))
 	}

@@ -5,9 +5,9 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -86,12 +86,12 @@ func (s *Slot) Teacher(ctx context.Context, windows [][]int32, progress func()) 
 			missing = append(missing, w)
 		}
 	}
-	began := time.Now()
+	elapsed := machine.Stopwatch()
 	computed, err := s.Teach(ctx, missing, nil, func(int) { progress() })
 	if err != nil {
 		return nil, err
 	}
-	s.Speed = float64(len(missing)*len(missing[0])) / time.Since(began).Seconds()
+	s.Speed = float64(len(missing)*len(missing[0])) / elapsed().Seconds()
 	for i, w := range windows {
 		if found[i] == nil {
 			found[i] = computed.Only(w)

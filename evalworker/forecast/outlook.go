@@ -16,6 +16,7 @@ import (
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
@@ -208,9 +209,9 @@ func threadSpeed() float64 {
 	}
 	var times []time.Duration
 	for began := time.Now(); times == nil || time.Since(began) < long; {
-		first := time.Now()
+		elapsed := machine.Stopwatch()
 		kernel.MatMul(c, stride, a, stride, rows, w, 0, w.Panels(), false)
-		times = append(times, max(time.Since(first), 1))
+		times = append(times, elapsed())
 	}
 	slices.Sort(times) // the median leaves out other work, and the moments when a thread was alone
 	return 2 * rows * n * n / times[len(times)/2].Seconds()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/builder"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 )
@@ -20,7 +21,9 @@ const (
 )
 
 // now is the clock of forecasts. Tests on busy machines count the processor's time instead.
-var now = time.Now
+var now = func() time.Time { return time.Time{}.Add(uptime()) }
+
+var uptime = machine.Stopwatch()
 
 // took returns how long f takes: of what is short the shorter of two times, since the first has to
 // decode weights, and other work of the machine only ever adds to it.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
@@ -13,6 +12,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -59,12 +59,12 @@ func scoreFile(ctx context.Context, h *host.Host, in Input, report payload.Repor
 	out.Note = note
 	progress := payload.Progress{Total: int64(windows.Len()), Unit: "windows"}
 	report(progress)
-	began := time.Now()
+	elapsed := machine.Stopwatch()
 	o, err := s.Evaluator.(*llama.Model).ScoreFile(ctx, all[1].GGUFPath(), windows.Tokens, report.Count(progress))
 	if err != nil {
 		return out, fmt.Errorf("evalworker: %s: %w", in.Model, err)
 	}
-	score := rundir.Score{Seconds: time.Since(began).Seconds()}
+	score := rundir.Score{Seconds: elapsed().Seconds()}
 	AddWindows(&score, o.Windows)
 	AddPositions(&score, o)
 	out.setText(score, true)

@@ -3,13 +3,13 @@ package score
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/training"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/model/tokenizer"
 	"github.com/paretopress/paretopress/objective"
@@ -66,7 +66,7 @@ func Windows(ctx context.Context, h *host.Host, s *evaluator.Slot, windows corpu
 		}
 		progress.Note = ""
 		first := progress.Done
-		began := time.Now()
+		elapsed := machine.Stopwatch()
 		outcomes, err := s.Score(ctx, chunk, teacher, []model.Variant{c}, func(done int) {
 			progress.Done = first + int64(done)
 			report(progress)
@@ -77,7 +77,7 @@ func Windows(ctx context.Context, h *host.Host, s *evaluator.Slot, windows corpu
 		if err != nil {
 			return score, err
 		}
-		score.Seconds += time.Since(began).Seconds()
+		score.Seconds += elapsed().Seconds()
 		AddWindows(&score, outcomes[0].Windows)
 		if kl {
 			AddPositions(&score, outcomes[0])

@@ -13,6 +13,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -265,11 +266,11 @@ func (b *bench) together(ctx context.Context, s *evaluator.Slot, out *Rates) err
 		if err != nil {
 			return err
 		}
-		start := time.Now()
+		elapsed := machine.Stopwatch()
 		if err := score(ctx, s, windows, teacher, candidates...); err != nil {
 			return err
 		}
-		took := time.Since(start)
+		took := elapsed()
 		out.Shared = max(out.Shared, b.tokens(windows, len(candidates))/took.Seconds())
 		spent += took
 	}
@@ -286,11 +287,11 @@ func (b *bench) tokens(windows [][]int32, candidates int) float64 {
 func (b *bench) best(f func() error) (time.Duration, error) {
 	var best, spent time.Duration
 	for best == 0 || spent < b.in.Time {
-		start := time.Now()
+		elapsed := machine.Stopwatch()
 		if err := f(); err != nil {
 			return 0, err
 		}
-		took := time.Since(start)
+		took := elapsed()
 		if spent += took; best == 0 || took < best {
 			best = took
 		}

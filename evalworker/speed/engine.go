@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
@@ -15,9 +16,9 @@ import (
 // The head counts for the generated token alone, as in a runtime.
 func (s Search) engine(ctx context.Context) (loadTimer, error) {
 	took := func(v model.Variant, window []int32) (time.Duration, error) {
-		began := time.Now()
+		elapsed := machine.Stopwatch()
 		err := score(ctx, s.Slot, [][]int32{window}, nil, v)
-		return max(1, time.Since(began)), err
+		return elapsed(), err
 	}
 	var head time.Duration
 	none := model.Variant{}

@@ -16,6 +16,7 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/sparseft"
@@ -173,12 +174,12 @@ func Score(ctx context.Context, s *evaluator.Slot, windows corpus.Windows, v mod
 				return nil, took, err
 			}
 		}
-		began := time.Now()
+		elapsed := machine.Stopwatch()
 		value, err := s.Gradient(ctx, [][]int32{tokens}, v, loss, func(string) bool { return false }, nil)
 		if err != nil {
 			return nil, took, err
 		}
-		took += time.Since(began)
+		took += elapsed()
 		scores = append(scores, value.Windows[0])
 		progress.Done++
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/nas"
 	"github.com/paretopress/paretopress/sparseft"
@@ -26,7 +27,7 @@ const grace = 6 * time.Second
 // loss or a gradient that is not finite ends the training with [fault.ErrJob]; the last checkpoint
 // then holds the last good step.
 func Run(ctx context.Context, pool *evaluator.Pool, in payload.TrainInput, report payload.Reporter) (payload.TrainResult, error) {
-	began := time.Now()
+	elapsed := machine.Stopwatch()
 	var out payload.TrainResult
 	t, err := open(ctx, pool, in.Folder)
 	if err != nil {
@@ -44,7 +45,7 @@ func Run(ctx context.Context, pool *evaluator.Pool, in payload.TrainInput, repor
 	start := kept.Tokens
 	err = t.advance(ctx, trainer, &kept, in.To, report)
 	out.Step, _ = trainer.Cursor()
-	out.Loss, out.Tokens, out.Seconds = trainer.Loss(), kept.Tokens-start, time.Since(began).Seconds()
+	out.Loss, out.Tokens, out.Seconds = trainer.Loss(), kept.Tokens-start, elapsed().Seconds()
 	return out, t.classify(err)
 }
 
@@ -63,7 +64,7 @@ func (t *training) advance(ctx context.Context, trainer *sparseft.Trainer, kept 
 	for i, g := range t.targets {
 		at[g.Name] = i
 	}
-	began, start := time.Now(), kept.Tokens
+	began, elapsed, start := time.Now(), machine.Stopwatch(), kept.Tokens
 	saves := saver{t: t, trainer: trainer, began: began, timed: kept.Seconds > 0 || start == 0, last: began}
 	defer func() { err = errors.Join(err, saves.wait()) }()
 	begun, _ := trainer.Cursor()
@@ -98,7 +99,7 @@ func (t *training) advance(ctx context.Context, trainer *sparseft.Trainer, kept 
 		trainer.Apply(patches, weights)
 		kept.Losses = append(kept.Losses, trainer.Loss())
 		progress.Done = int64(step + 1)
-		progress.Note = fmt.Sprintf("loss %.4f, %.0f tokens/s", trainer.Loss(), float64(kept.Tokens-start)/time.Since(began).Seconds())
+		progress.Note = fmt.Sprintf("loss %.4f, %.0f tokens/s", trainer.Loss(), float64(kept.Tokens-start)/elapsed().Seconds())
 		if t.supernet != nil {
 			progress.Note += ", " + t.supernet.note()
 		}

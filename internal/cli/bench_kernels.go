@@ -11,6 +11,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/internal/workpool"
 	"github.com/paretopress/paretopress/model"
 )
@@ -76,9 +77,9 @@ func (k kernelBench) fastest(least time.Duration, n int, flop float64, task func
 		if k.ctx.Err() != nil {
 			return 0
 		}
-		start := time.Now()
+		elapsed := machine.Stopwatch()
 		k.pool.Run(n, task)
-		best = max(best, flop/float64(max(1, time.Since(start).Nanoseconds())))
+		best = max(best, flop/float64(elapsed().Nanoseconds()))
 	}
 	return best
 }

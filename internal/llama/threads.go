@@ -5,6 +5,8 @@ package llama
 import (
 	"sync"
 	"time"
+
+	"github.com/paretopress/paretopress/internal/machine"
 )
 
 const (
@@ -39,17 +41,17 @@ func (l *threadLimit) count() int {
 // freeCores keeps n threads busy for a moment and returns how many cores they got, from 1 to n.
 // Unlike the load average, this also accounts for CPU affinity and the quota of a container.
 func freeCores(n int) int {
-	used, began := processorTime(), time.Now()
+	used, elapsed := processorTime(), machine.Stopwatch()
 	var spinners sync.WaitGroup
 	for range n {
 		spinners.Go(func() {
-			for time.Since(began) < probeTime {
+			for elapsed() < probeTime {
 				continue
 			}
 		})
 	}
 	spinners.Wait()
 	const tolerance = 0.25 // of a core: even an idle machine has some background work
-	cores := float64(processorTime()-used) / float64(time.Since(began))
+	cores := float64(processorTime()-used) / float64(elapsed())
 	return max(1, min(n, int(cores+tolerance)))
 }

@@ -5,7 +5,8 @@ package llama
 import (
 	"fmt"
 	"runtime"
-	"time"
+
+	"github.com/paretopress/paretopress/internal/machine"
 )
 
 // Aside keeps the loaded model, with a context for so many tokens, until the process ends, and
@@ -28,12 +29,12 @@ func (s *Server) Time(a TimeArgs, took *Took) error {
 	if a.Model < 0 || a.Model >= len(s.aside) {
 		return fmt.Errorf("no model %d was set aside", a.Model)
 	}
-	m, used, began := s.aside[a.Model], processorTime(), time.Now()
+	m, used, elapsed := s.aside[a.Model], processorTime(), machine.Stopwatch()
 	err := m.decode([]Addition{{At: a.At, Tokens: make([]int32, a.Tokens)}}, false, nil)
 	if err == nil {
 		_, err = m.logitsAt(a.Tokens - 1)
 	}
-	*took = Took{Wall: time.Since(began), Processor: processorTime() - used}
+	*took = Took{Wall: elapsed(), Processor: processorTime() - used}
 	if runtime.GOOS == "windows" { // it counts CPU time in ticks that are longer than a token
 		took.Processor = 0
 	}

@@ -38,7 +38,10 @@ type memoryStatus struct {
 	freeExtendedVirtual         uint64
 }
 
-var globalMemoryStatus = windows.NewLazySystemDLL("kernel32.dll").NewProc("GlobalMemoryStatusEx")
+var (
+	kernel32           = windows.NewLazySystemDLL("kernel32.dll")
+	globalMemoryStatus = kernel32.NewProc("GlobalMemoryStatusEx")
+)
 
 func readMemoryStatus() (s memoryStatus, ok bool) {
 	s.length = uint32(unsafe.Sizeof(s))
