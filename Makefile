@@ -212,7 +212,7 @@ check-report: ## REPORT, the report.html of a run, in headless Chromium (apt-get
 	python3 -m venv .venv-report && .venv-report/bin/pip install -q -r bench/peers/requirements-report.txt
 	.venv-report/bin/python bench/peers/check_report.py "$(REPORT)" --out .venv-report/report
 
-PAGES ?= README.md docs/tutorial.md docs/searching.md docs/fine-tuning.md
+PAGES ?= README.md docs/guides/tutorial.md docs/explanation/searching.md docs/guides/fine-tuning.md
 examples: build ## the commands of PAGES that begin with $$, each page's in a folder of .examples (needs pip; takes some minutes)
 	rm -rf .examples
 	for page in $(PAGES); do mkdir -p .examples/$$page && sed -n 's/^    \$$ //p' $$page > .examples/$$page/commands && (cd .examples/$$page && \

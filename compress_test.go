@@ -165,7 +165,7 @@ func TestFromAnotherModule(t *testing.T) {
 	here, err := os.Getwd()
 	require.NoError(t, err)
 	const module = "github.com/paretopress/paretopress"
-	_, program, _ := strings.Cut(string(read(t, "docs/library.md")), "```go\n")
+	_, program, _ := strings.Cut(string(read(t, "docs/guides/library.md")), "```go\n")
 	program, _, _ = strings.Cut(program, "```")
 	dir := t.TempDir()
 	for name, text := range map[string]string{

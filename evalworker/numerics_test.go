@@ -18,7 +18,7 @@ import (
 	"github.com/paretopress/paretopress/internal/kernel"
 )
 
-// TestFastAgainstExact prints the figures by which docs/numerics.md compares fast with exact
+// TestFastAgainstExact prints the figures by which docs/explanation/numerics.md compares fast with exact
 // numerics on SmolLM2-135M. It takes about half an hour on two cores and runs only if
 // PARETOPRESS_SMOLLM2 names the file and PARETOPRESS_LONG is set.
 func TestFastAgainstExact(t *testing.T) {

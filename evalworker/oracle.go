@@ -47,7 +47,7 @@ type oracleAnswer struct {
 // loaded once. It first writes a line of JSON with the run's space, its bank and the numbers of its
 // windows. Then it answers each line of questions with a line of scores, or of an error if the
 // question is wrong or its candidate fails, until they end. Levels are built as candidates need them,
-// and scores are kept in the run's folder. docs/research.md describes the lines.
+// and scores are kept in the run's folder. docs/guides/research.md describes the lines.
 func (w *Workbench) Answer(ctx context.Context, folder string, questions io.Reader, answers io.Writer) error {
 	r, err := rundir.Open(folder)
 	if err != nil {

@@ -7,7 +7,7 @@ const AsGood = 0.01
 // Noticeable is the KL divergence from which a model loses questions and writes longer answers.
 const Noticeable = 0.1
 
-// scale has the words for KL divergences below each bound. docs/checking.md has the measurements
+// scale has the words for KL divergences below each bound. docs/guides/checking.md has the measurements
 // behind the bounds: the share of tokens, answers and questions that change at each KL.
 var scale = []struct {
 	below float64

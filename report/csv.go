@@ -77,7 +77,7 @@ func heldOutRecord(kind, id string, bytes int64, bits float64, scores objective.
 // WriteCSV writes all evaluations of runs as comma-separated values with a header: trials of the
 // search in its order, then the models of the report, then the original. A baseline of several
 // kinds has a row for each. Scores are in nats per token; what was not measured is empty.
-// docs/figures.md describes the columns.
+// docs/guides/figures.md describes the columns.
 func WriteCSV(w io.Writer, runs []Run) error {
 	var all []record
 	for _, run := range runs {

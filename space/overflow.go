@@ -27,7 +27,7 @@ const (
 	maxInput = 127 * maxHalf
 
 	// peakMargin is the factor by which the inputs of another text may exceed those of calibration.
-	// docs/evaluation.md has the measurements.
+	// docs/explanation/evaluation.md has the measurements.
 	peakMargin = 4
 )
 

@@ -128,11 +128,11 @@ func TestTakeOver(t *testing.T) {
 	require.Len(t, files, 1)
 }
 
-// TestServicePage runs what docs/service.md shows: the workers of its unit file and its container,
+// TestServicePage runs what docs/guides/service.md shows: the workers of its unit file and its container,
 // its schedule for two nights, and the metrics of its alarms.
 func TestServicePage(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/service.md")
+	page, err := os.ReadFile("../../docs/guides/service.md")
 	require.NoError(t, err)
 	block := func(kind string) string {
 		return regexp.MustCompile("(?s)```" + kind + "\n(.*?)```").FindStringSubmatch(string(page))[1]

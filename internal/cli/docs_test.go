@@ -49,7 +49,7 @@ func documented(page, program string) [][]string {
 // runs those that begin with "$".
 func TestDocumentedCommands(t *testing.T) {
 	top := filepath.Join("..", "..")
-	pages, err := filepath.Glob(filepath.Join(top, "docs", "*.md"))
+	pages, err := filepath.Glob(filepath.Join(top, "docs", "*", "*.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

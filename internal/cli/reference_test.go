@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/job.md")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/commands.md")
 
 // writeFlags writes the flags of a command and of those below it. A flag that says the same as in
 // an earlier command is only named; first has that command, by the flag and its text.
@@ -59,7 +59,7 @@ func writeFlags(w io.Writer, cmd *cobra.Command, first map[string]string) {
 	}
 }
 
-// TestJobReference checks that docs/job.md lists the flags of all commands as they are. With
+// TestJobReference checks that docs/reference/commands.md lists the flags of all commands as they are. With
 // -rewrite it writes the file.
 func TestJobReference(t *testing.T) {
 	var want bytes.Buffer
@@ -71,7 +71,7 @@ func TestJobReference(t *testing.T) {
 		return map[string]string{"PARETOPRESS_DATA": "~/.local/share/paretopress"}[name]
 	}})
 	writeFlags(&want, s.root(), map[string]string{})
-	name := filepath.Join("..", "..", "docs", "job.md")
+	name := filepath.Join("..", "..", "docs", "reference", "commands.md")
 	if *rewrite {
 		if err := os.WriteFile(name, want.Bytes(), 0o644); err != nil {
 			t.Fatal(err)

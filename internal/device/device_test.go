@@ -99,7 +99,7 @@ func TestOfKind(t *testing.T) {
 
 // TestByHand reads the table that the manual shows.
 func TestByHand(t *testing.T) {
-	page, err := os.ReadFile("../../docs/speed.md")
+	page, err := os.ReadFile("../../docs/guides/speed.md")
 	example := regexp.MustCompile("(?s)```json\n(.*?)```").FindSubmatch(page)
 	name := filepath.Join(t.TempDir(), "phone.json")
 	if err != nil || example == nil || os.WriteFile(name, example[1], 0o644) != nil {

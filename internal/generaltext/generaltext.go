@@ -3,7 +3,7 @@
 // model wrote it for this project.
 //
 // Levels that are calibrated on it do better on other texts than those that are calibrated on a
-// book, or on what the model itself writes, which takes a large model hours: see docs/results.md.
+// book, or on what the model itself writes, which takes a large model hours: see docs/explanation/results.md.
 package generaltext
 
 import _ "embed" // of the text

@@ -344,7 +344,7 @@ func (ln *Launcher) startWorker(b *Backend, w *evalworker.Worker) error {
 func (ln *Launcher) attributes(ctx context.Context, b *Backend) bool {
 	err := workflows.RegisterAttributes(ctx, b.Client, b.Namespace)
 	if err != nil && ctx.Err() == nil {
-		ln.Say("note    the job runs without search attributes, which docs/temporal.md lists for the namespace's owner: %s", ui.OneLine(err))
+		ln.Say("note    the job runs without search attributes, which docs/reference/temporal.md lists for the namespace's owner: %s", ui.OneLine(err))
 	}
 	return err == nil
 }

@@ -78,7 +78,7 @@ func anchors(page string) map[string]bool {
 
 // TestLinks checks that links between the pages lead to a file and, in a page, to a heading.
 func TestLinks(t *testing.T) {
-	pages, err := filepath.Glob(filepath.Join("..", "..", "docs", "*.md"))
+	pages, err := filepath.Glob(filepath.Join("..", "..", "docs", "*", "*.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 // includes what `paretopress run --dry-run` prints with and without --json. They may also send the
 // job alone.
 type Submission struct {
-	// Job has the keys of docs/job.md, and size, bpw, quick and no-check, as in {"model":
+	// Job has the keys of docs/reference/commands.md, and size, bpw, quick and no-check, as in {"model":
 	// "hf:owner/name", "size": "4.5GB"}. Paths are those of the workers.
 	Job    map[string]any `json:"job"`
 	Quick  bool           `json:"quick,omitempty"`  // end with the first file
