@@ -15,7 +15,8 @@ var (
 )
 
 // TestAhead checks the orders of magnitude for a small and a large model, on one core. The large
-// one takes 3 CPU hours on a faster core than this and 5.4 on a slower one: see docs/explanation/results.md.
+// one takes 3 CPU hours on a faster core than this and 5.4 on a slower one: see
+// docs/reference/requirements.md.
 func TestAhead(t *testing.T) {
 	const core = 80e9 // operations in a second
 	for name, c := range map[string]struct {

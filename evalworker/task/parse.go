@@ -18,7 +18,7 @@ import (
 // Parse reads questions from JSON lines, a JSON list, or a CSV or TSV table with a header. name is
 // the file's name in errors. A question has the keys question, choices and answer, and optionally
 // context. The answer is an index from 0, a letter or the text of a choice. Parse also reads the
-// layouts of common datasets, which docs/explanation/evaluation.md lists. [Warnings] names the unused keys.
+// layouts of common datasets, which docs/reference/data.md lists. [Warnings] names the unused keys.
 //
 // Clark et al., arXiv 1803.05457 (ARC); Zellers et al., arXiv 1905.07830 (HellaSwag); Bisk et al.,
 // arXiv 1911.11641 (PIQA); Sakaguchi et al., arXiv 1907.10641 (WinoGrande); Hendrycks et al., arXiv
