@@ -292,7 +292,11 @@ func (s *Space) goal(t Target) (goal, error) {
 		if t.Kind == TargetSize {
 			asked = TargetSize + "=" + sizeText(t.Value)
 		}
-		return goal{}, &TargetError{asked, fmt.Errorf("%w: this space has a %s from %s to %s", ErrUnreachable, t.Kind, show(from), show(to))}
+		err := fmt.Errorf("%w: this space has a %s from %s to %s", ErrUnreachable, t.Kind, show(from), show(to))
+		if g.m != byCost {
+			err = &RangeError{Min: int64(low) + s.FixedBytes, Max: int64(high) + s.FixedBytes, Err: err}
+		}
+		return goal{}, &TargetError{asked, err}
 	}
 	s.share(g.m, all, aim, g.ideal)
 	g.sets = []bound{{units: all, aim: int64(math.Floor(aim + min(slack, 1e-6))), limit: int64(math.Floor(aim + slack))}}

@@ -177,7 +177,7 @@ func checkMemory(h export.Holding, s *search.Space, job jobs.Run, o cacheOptions
 	if n := h.Longest(memory, cmp.Or(trained, length), pair.keys, pair.values); n > 0 {
 		need += fmt.Sprintf("; --context %d would fit", n)
 	}
-	return fmt.Errorf("--memory %s: %s", job.Memory, need)
+	return &search.RangeError{Min: least.Total(), Err: fmt.Errorf("--memory %s: %s", job.Memory, need)}
 }
 
 // sizeText returns a number of bytes as people write it, rounded up so that it can be asked for.

@@ -42,7 +42,7 @@ func (cat *Catalog) Enter(ctx context.Context, k Kind, p Location, alone bool, w
 		}
 		switch release(); {
 		case id != "" && id != p.ID:
-			return nil, fault.BadSetting("out", "another job, %s, has just begun in %s; take another folder", id, p.Folder)
+			return nil, Taken(fault.BadSetting("out", "another job, %s, has just begun in %s; take another folder", id, p.Folder))
 		case try == briefTries && alone:
 			cat.Say("another program is at work in %s; waiting for its end", p.Folder)
 		case try == briefTries:

@@ -22,6 +22,8 @@ type Catalog struct {
 	// OnlyData keeps a job from being continued in a directory outside Data. In a service, such a
 	// directory belongs to the caller that named it.
 	OnlyData bool
+	// StartAgain lets a job start in a new directory although it is unfinished in another one.
+	StartAgain bool
 }
 
 // MayReuse reports whether a request that names no directory may continue the job in folder.

@@ -148,14 +148,14 @@ func (cat *Catalog) Locate(k Kind, name string, key []byte, at Where, keyIn func
 			return p, err
 		}
 		if string(old) != string(key) {
-			return p, fault.BadSetting("out", "%s holds a %s of another job%s; take another folder, or continue that one with %s --resume --out %s", p.Folder, k.Name, at.unlike(old, key), k.Command, jobs.ShellWord(p.Folder))
+			return p, Taken(fault.BadSetting("out", "%s holds a %s of another job%s; take another folder, or continue that one with %s --resume --out %s", p.Folder, k.Name, at.unlike(old, key), k.Command, jobs.ShellWord(p.Folder)))
 		}
 		p.Exists = true
 		p.ID, err = jobs.ReadID(p.Folder) // a copy has its own
 		return p, err
 	}
 	if err := k.checkOut(p.Folder, models); err != nil {
-		return p, err
+		return p, Taken(err)
 	}
 	if earlier == "" || earlier == p.Folder || at.Dry {
 		return p, nil
@@ -164,13 +164,18 @@ func (cat *Catalog) Locate(k Kind, name string, key []byte, at Where, keyIn func
 	if err != nil {
 		return p, err
 	}
+	sum := sha256.Sum256([]byte(p.Folder))
+	ownID := p.ID + "-" + hex.EncodeToString(sum[:2]) // The two runs may come to differ.
+	if !row.Done() && cat.StartAgain {
+		p.ID = ownID
+		return p, nil
+	}
 	if !row.Done() {
 		return p, fault.Usage("this job was started in %s; continue it with: paretopress %s --resume --out %s", earlier, k.Command, jobs.ShellWord(earlier))
 	}
 	cat.Say("copying what was done in %s to %s", earlier, p.Folder)
 	p.Exists = true
-	sum := sha256.Sum256([]byte(p.Folder))
-	p.ID += "-" + hex.EncodeToString(sum[:2]) // it may go on, and then differs
+	p.ID = ownID
 	if err := copyJob(earlier, p.Folder, p.ID, k.named()); err != nil {
 		return p, err
 	}
@@ -243,3 +248,9 @@ func (k Kind) checkOut(folder string, models []string) error {
 	}
 	return nil
 }
+
+// ErrTaken marks the error for an output path that holds another job or a file of the user's.
+var ErrTaken = errors.New("the output path is taken")
+
+// Taken makes err match [ErrTaken].
+func Taken(err error) error { return fault.Mark(ErrTaken, err) }

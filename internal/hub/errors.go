@@ -3,6 +3,7 @@ package hub
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/paretopress/paretopress/internal/fault"
@@ -34,3 +35,26 @@ type temporaryError struct {
 
 func (temporaryError) Is(target error) bool { return errors.Is(ErrTemporary, target) }
 func (p temporaryError) Unwrap() error      { return p.error }
+
+// These errors tell apart two kinds of [ErrPermanent].
+var (
+	ErrNotFound = errors.New("hub: no such repository, revision or file")
+	ErrDenied   = errors.New("hub: access denied")
+)
+
+func notFoundf(format string, args ...any) error {
+	return fault.Mark(ErrNotFound, permanentf(format, args...))
+}
+
+// markRefusal marks the permanent error of a response as [ErrNotFound] or [ErrDenied].
+func markRefusal(resp *http.Response, err error) error {
+	switch {
+	case !errors.Is(err, ErrPermanent):
+		return err
+	case resp.StatusCode == http.StatusNotFound || resp.Header.Get("X-Error-Code") == "RepoNotFound":
+		return fault.Mark(ErrNotFound, err)
+	case resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden:
+		return fault.Mark(ErrDenied, err)
+	}
+	return err
+}

@@ -95,7 +95,7 @@ func (f *fetch) sendWith(ctx context.Context, token, method, at, file, bytes str
 	}
 	io.Copy(io.Discard, io.LimitReader(resp.Body, 64<<10)) // so that the connection can be reused
 	resp.Body.Close()
-	return nil, f.responseError(resp, file)
+	return nil, markRefusal(resp, f.responseError(resp, file))
 }
 
 // connectionError returns the error for a failed connection.

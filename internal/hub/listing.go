@@ -141,11 +141,11 @@ func (l listing) choose(ref Ref) ([]string, error) {
 		case missing < 0:
 			return append(slices.DeleteFunc(l.withSuffix(""), func(name string) bool { return !describes(name) }), fileParts(ref.File)...), nil
 		case l.has(ref.File):
-			return nil, permanentf("revision %s has %s, but not the part %s", ref.revision(), ref.File, fileParts(ref.File)[missing])
+			return nil, notFoundf("revision %s has %s, but not the part %s", ref.revision(), ref.File, fileParts(ref.File)[missing])
 		case len(gguf) > 0:
-			return nil, permanentf("revision %s has no file %s; it has %s", ref.revision(), ref.File, firstNames(gguf))
+			return nil, notFoundf("revision %s has no file %s; it has %s", ref.revision(), ref.File, firstNames(gguf))
 		}
-		return nil, permanentf("revision %s has no file %s", ref.revision(), ref.File)
+		return nil, notFoundf("revision %s has no file %s", ref.revision(), ref.File)
 	}
 	switch weights := l.has(weightsFile) || l.has(indexFile); {
 	case !weights && len(gguf) > 0:
@@ -154,9 +154,9 @@ func (l listing) choose(ref Ref) ([]string, error) {
 	case !weights && len(l.withSuffix(".bin")) > 0:
 		return nil, permanentf("it has no %s, and %s cannot be read: convert it to safetensors", weightsFile, firstNames(l.withSuffix(".bin")))
 	case !weights:
-		return nil, permanentf("revision %s has neither %s nor %s", ref.revision(), weightsFile, indexFile)
+		return nil, notFoundf("revision %s has neither %s nor %s", ref.revision(), weightsFile, indexFile)
 	case !l.has(configFile):
-		return nil, permanentf("revision %s has no %s", ref.revision(), configFile)
+		return nil, notFoundf("revision %s has no %s", ref.revision(), configFile)
 	}
 	names := []string{configFile}
 	for _, name := range l.names() {

@@ -18,3 +18,6 @@ func MayPass(err error) bool {
 	return errors.Is(err, fault.ErrUnavailable) || workflows.Unavailable(err) || errors.As(err, new(*serviceerror.Unavailable)) ||
 		errors.As(err, new(*serviceerror.DeadlineExceeded)) || errors.As(err, new(*serviceerror.ResourceExhausted))
 }
+
+// FitsAlready reports whether a run was refused because its model fits without compression.
+func FitsAlready(err error) bool { return errors.Is(err, errPointless) }

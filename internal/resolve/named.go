@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -51,7 +52,7 @@ func checkNamed(named string, job jobs.Run) error {
 			return fault.BadSetting("out", "%s is the model that the run reads; take another name", path)
 		}
 		if err := evalworker.CheckNamed(path); err != nil {
-			return fault.BadSetting("out", "%w", err)
+			return fault.BadSetting("out", "%w", catalog.Taken(err))
 		}
 		_, discard, err := durable.Stage(path) // hours before the file is written there
 		if err != nil {

@@ -70,7 +70,7 @@ func absolutePaths(paths ...pathSetting) (err error) {
 			continue
 		}
 		if _, err := os.Stat(*p.Path); isModel && errors.Is(err, fs.ErrNotExist) {
-			return fault.BadSetting(p.Key, "%s", Absent(*p.Path))
+			return fault.Mark(ErrAbsent, fault.BadSetting(p.Key, "%s", Absent(*p.Path)))
 		}
 		parts := []string{*p.Path}
 		if slices.Contains(listKeys, p.Key) {

@@ -134,7 +134,7 @@ func (rs *Resolver) planNamed(ctx context.Context, r RunRequest) (p RunPlan, err
 	}
 	p.Plan, err = runShape.place(rs, name, job, r.Where, job.Model, job.Teacher)
 	if err == nil && !p.Exists {
-		err = checkFiles(p.Folder, p.Job)
+		err = catalog.Taken(checkFiles(p.Folder, p.Job))
 	}
 	if p.Resume = r.Resume; !r.Resume || errors.Is(err, fault.ErrChanged) {
 		return p, err

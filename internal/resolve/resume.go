@@ -138,7 +138,7 @@ func (rs *Resolver) sameJob(ctx context.Context, p *RunPlan, r Request[jobs.Run]
 	if slices.Contains(keys, "refine") && p.Job.Refines() {
 		hint = "; --time refines it on more text"
 	}
-	return fault.BadSetting("resume", "the run in %s has %s; continue it without what differs, or take another folder%s", p.Folder, strings.Join(others, ", "), hint)
+	return catalog.Taken(fault.BadSetting("resume", "the run in %s has %s; continue it without what differs, or take another folder%s", p.Folder, strings.Join(others, ", "), hint))
 }
 
 // differences names the settings with the given keys that are not the same in two jobs.

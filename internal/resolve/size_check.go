@@ -137,6 +137,7 @@ func FitsAhead(job jobs.Run, c model.Config, bytes int64) (on SizeCheck) {
 	for _, f := range job.Files() {
 		if size, err := search.ParseSize(f.Size); err == nil && bitsOf(size, c.Parameters()) < bits {
 			on.Pointless = fault.Usage("%s %s is out of reach: it leaves %.2f bits for each weight, and the smallest type has %.2f", flag, f.Size, bitsOf(size, c.Parameters()), bits)
+			on.Pointless = &search.RangeError{Min: int64(bits * float64(c.Parameters()) / 8), Err: on.Pointless}
 		}
 	}
 	return on
