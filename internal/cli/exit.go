@@ -14,7 +14,7 @@ import (
 )
 
 // Exit codes that scripts rely on. [exitCode] decides which one an error gets; a new one needs its
-// row in exitCodes and in docs/guides/troubleshooting.md.
+// row in exitCodes and in docs/reference/exit-codes.md.
 const (
 	exitOK          = 0
 	exitFailed      = 1

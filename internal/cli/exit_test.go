@@ -42,7 +42,7 @@ func TestExitOfDownloads(t *testing.T) {
 
 // TestExitCodesDocumented checks that --help and the manual have every exit code.
 func TestExitCodesDocumented(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "guides", "troubleshooting.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "reference", "exit-codes.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func TestExitCodesDocumented(t *testing.T) {
 			t.Errorf("--help lacks %q", line)
 		}
 		if !strings.Contains(string(page), fmt.Sprintf("\n| %d |", c.code)) {
-			t.Errorf("docs/guides/troubleshooting.md lacks exit code %d", c.code)
+			t.Errorf("docs/reference/exit-codes.md lacks exit code %d", c.code)
 		}
 	}
 }
