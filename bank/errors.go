@@ -12,7 +12,7 @@ var (
 	ErrOtherModel = errors.New("bank: belongs to another model")
 	// ErrOtherBuild is wrapped when a bank, or a file in it, belongs to the same model but to
 	// another calibration or other versions of the operators.
-	ErrOtherBuild = errors.New("bank: belongs to another calibration or other operators")
+	ErrOtherBuild = errors.New("bank: was built with different calibration data or methods")
 	// ErrNotFound is wrapped when a folder is not a bank, or a bank lacks a level.
 	ErrNotFound = errors.New("bank: not found")
 )

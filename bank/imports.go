@@ -31,14 +31,14 @@ func (h Header) IsImport() bool { return h.Operators == importOperators }
 func OpenImport(folder, ref string) (*Bank, error) {
 	name, pin, pinned := strings.Cut(ref, "@")
 	if checkName("bank", name, unitSigns) != nil {
-		return nil, fmt.Errorf("%w: %q is not a name that paretopress bank import has given", ErrNotFound, name)
+		return nil, fmt.Errorf("%w: %q is not the name of an import made by paretopress bank import", ErrNotFound, name)
 	}
 	b, err := Open(filepath.Join(folder, name))
 	switch {
 	case errors.Is(err, ErrNotFound) || err == nil && !b.header.IsImport():
-		return nil, fmt.Errorf("%w: %s has no import %s: paretopress bank import makes one", ErrNotFound, folder, name)
+		return nil, fmt.Errorf("%w: %s has no import %s: create it with paretopress bank import", ErrNotFound, folder, name)
 	case err == nil && pinned && pin != b.header.ID()[:pinDigits]:
-		return nil, fmt.Errorf("%w: %s was imported from other files than %s was", ErrNotFound, b.dir, ref)
+		return nil, fmt.Errorf("%w: %s and %s were imported from different files", ErrNotFound, b.dir, ref)
 	}
 	return b, err
 }

@@ -58,7 +58,7 @@ func (m *Model) plan(c model.Variant) (plan, error) {
 		if m.config.TieEmbeddings {
 			p.head.key, p.head.weights, p.head.inputs = headKey+" "+l.Key(), l.Weights, l.Inputs
 		} else if l.Inputs != nil {
-			return plan{}, fmt.Errorf("engine: level %s of %s rounds inputs, but its rows are only looked up", l.Name, p.embedding.name)
+			return plan{}, fmt.Errorf("engine: level %s of %s quantizes activations, but its rows are only looked up", l.Name, p.embedding.name)
 		}
 	}
 	if !m.config.TieEmbeddings {

@@ -120,7 +120,7 @@ type backward struct {
 func (m *Model) Gradient(ctx context.Context, windows [][]int32, c model.Variant, loss Loss, want func(name string) bool, sink func(*Product) error) (LossValue, error) {
 	p, err := m.plan(c)
 	if err == nil && p.steps[0].cache != (cache{}) {
-		err = errors.New("engine: there are no gradients through a cache that rounds")
+		err = errors.New("engine: gradients cannot be computed through a quantized KV cache")
 	}
 	if err != nil {
 		return LossValue{}, err

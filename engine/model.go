@@ -100,7 +100,7 @@ func Load(ck *model.Checkpoint, o Options) (*Model, error) {
 		return nil, fmt.Errorf("engine: a cache of %d bytes", o.Cache)
 	}
 	if c := ck.Config(); !Supports(c) {
-		return nil, fault.Unsupported("architecture %s: no more is known of the model than the list of its matrices", c.Arch)
+		return nil, fault.Unsupported("architecture %s: the built-in engine cannot run this model", c.Arch)
 	}
 	if o.Threads == 0 {
 		o.Threads = runtime.GOMAXPROCS(0)

@@ -60,7 +60,7 @@ func TestActivations(t *testing.T) {
 	if got := int64(len(runtest.ReadFile(t, filepath.Join(out, "model.safetensors")))); got != best.Bytes || got > size {
 		t.Errorf("the file has %d bytes, the front says %d, at most %d were asked for", got, best.Bytes, size)
 	}
-	const missing = "evaluated with inputs of 8 bits"
+	const missing = "evaluated with 8-bit activations"
 	if config := string(runtest.ReadFile(t, filepath.Join(out, "config.json"))); !strings.Contains(config, `"strategy": "token"`) || strings.Contains(strings.Join(res.Notes, "\n"), missing) {
 		t.Errorf("notes %q, config.json:\n%s", res.Notes, config)
 	}

@@ -48,7 +48,7 @@ func TestExportExperts(t *testing.T) {
 	byFile.Text, byFile.Imatrix = "", measured.Out
 	for _, in := range []ExportInput{byText, byFile} {
 		res, err := w.Export(t.Context(), in, runtest.Quiet)
-		if err != nil || len(res.Notes) != 1 || !strings.Contains(res.Notes[0], "1 of 2 experts") {
+		if err != nil || len(res.Notes) != 1 || !strings.Contains(res.Notes[0], "kept experts (1 of 2") {
 			t.Fatalf("%+v, %v", res, err)
 		}
 		ck, err := model.OpenAny(out)

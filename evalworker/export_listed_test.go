@@ -46,11 +46,11 @@ func TestExportListed(t *testing.T) {
 		}
 	}
 	for want, change := range map[string]func(*ExportInput){
-		"exists already":          func(in *ExportInput) { in.Force = false },
-		"--format gguf rounds":    func(in *ExportInput) { in.Format, in.Out = FormatHuggingFace, filepath.Join(dir, "hf") },
-		"no --bank":               func(in *ExportInput) { in.Bank = dir },
-		"is the source":           func(in *ExportInput) { in.Out = source },
-		`architecture "qwen3moe"`: func(in *ExportInput) { in.Model = source + ".none"; runtest.WriteFile(t, in.Model, headOnly()) },
+		"exists already":               func(in *ExportInput) { in.Force = false },
+		"can only be exported as GGUF": func(in *ExportInput) { in.Format, in.Out = FormatHuggingFace, filepath.Join(dir, "hf") },
+		"without --bank":               func(in *ExportInput) { in.Bank = dir },
+		"is the source":                func(in *ExportInput) { in.Out = source },
+		`architecture "qwen3moe"`:      func(in *ExportInput) { in.Model = source + ".none"; runtest.WriteFile(t, in.Model, headOnly()) },
 	} {
 		in := in
 		in.Force = true

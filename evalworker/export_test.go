@@ -116,7 +116,7 @@ func TestExportRun(t *testing.T) {
 		t.Errorf("%+v", res)
 	}
 	card := string(runtest.ReadFile(t, res.Card))
-	for _, want := range []string{front.Model, front.HeldOutText, "| seed of the search | 3 |", "this point, " + point.ID, "| dense |"} {
+	for _, want := range []string{front.Model, front.HeldOutText, "| search seed | 3 |", "this point, " + point.ID, "| dense |"} {
 		if !strings.Contains(card, want) {
 			t.Errorf("the card does not say %q:\n%s", want, card)
 		}

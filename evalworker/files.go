@@ -101,7 +101,7 @@ func (w *Workbench) WriteFiles(ctx context.Context, in payload.WriteFilesInput, 
 		// (see [WroteBefore]): what has a card is the run's own, even if an earlier version wrote
 		// it.
 		case !known && !writer.HasCard(path):
-			return out, fault.Job("evalworker: %s is in the way of the run's file, which has not written it: move it and resume", path)
+			return out, fault.Job("evalworker: %s is in the way of the run's output, and the run did not write it: move it and resume", path)
 		}
 		if has.Levels == want.Levels && !has.holds(m) { // refined since: the id stays, the answers do not
 			if err := results.ForgetCheck(in.Folder, m.ID); err != nil {

@@ -35,7 +35,7 @@ func halve(r *rundir.Run, mixes []front.Compressed, failed []string) (left []fro
 				return nil, 0, err
 			}
 			if !ok {
-				return nil, 0, fmt.Errorf("evalworker: mix %s has no score after %d steps of healing", m.ID, steps)
+				return nil, 0, fmt.Errorf("evalworker: configuration %s has no score after %d steps of healing", m.ID, steps)
 			}
 			kl[m.ID] = s.Means().KL.Value
 		}

@@ -23,7 +23,7 @@ import (
 func (a *Activities) Intake(ctx context.Context, in payload.IntakeInput) (payload.RunInput, error) {
 	return withHeartbeat(ctx, a, in, func(ctx context.Context, in payload.IntakeInput, report Reporter) (out payload.RunInput, err error) {
 		if a.service == nil || a.service.Intake == nil {
-			return out, workflows.Stopped(errors.New("evalworker: this worker takes no jobs in"))
+			return out, workflows.Stopped(errors.New("evalworker: this worker does not accept submitted jobs"))
 		}
 		report(payload.Progress{Total: 1, Unit: "files", Note: "reading the job and its model"})
 		return a.service.Intake(ctx, in)

@@ -50,7 +50,7 @@ func CheckNamed(path string) error {
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) || writer.HasCard(path) {
 		return nil
 	}
-	return fmt.Errorf("%s has no model card of paretopress beside it, so it may be yours: move it away, or give another --out", path)
+	return fmt.Errorf("%s has no paretopress model card beside it, so it may be yours: move it away, or give another --out", path)
 }
 
 // CopyNamed brings the copies of a run's files up to date, with their cards and adapters, and

@@ -137,5 +137,5 @@ func TestFilesAreTried(t *testing.T) {
 	require.InDelta(t, trial.Weights, trial.NLL, 0.3)
 	card := string(runtest.ReadFile(t, res.Files[0].Path+".md"))
 	require.Contains(t, card, "ran token by token in llama.cpp")
-	require.Contains(t, card, "ruled out there are q5_1")
+	require.Contains(t, card, "the search avoids q5_1")
 }

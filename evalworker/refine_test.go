@@ -187,14 +187,14 @@ func TestRefiningIsPlanned(t *testing.T) {
 	require.EqualValues(t, 256, plan(0, 0, 0).Next.Tokens)
 	require.Nil(t, plan(0, 1.1, 0).Next)
 	require.Zero(t, stands(), "a worse form stands")
-	require.Contains(t, plan(0, 0.8, 39*time.Second).Note, "twice the text would take about 41s")
+	require.Contains(t, plan(0, 0.8, 39*time.Second).Note, "twice as much text would take about 41s")
 	require.Equal(t, 16, stands())
 
 	more := plan(0, 0, 80*time.Second).Next
 	require.Equal(t, &payload.Refining{Number: 1, ID: more.ID, Tokens: 64 * 16, Fits: true}, more)
 	last := plan(1, 0.9, time.Hour)
 	require.Nil(t, last.Next)
-	require.Contains(t, last.Note, "more text has not made the file better")
+	require.Contains(t, last.Note, "more calibration data did not improve the file")
 	require.Equal(t, 16, stands())
 	require.NotNil(t, plan(1, 0.7, time.Hour).Next)
 	require.Equal(t, 64, stands())

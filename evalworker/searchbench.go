@@ -38,7 +38,7 @@ type SearchBench struct {
 func (b SearchBench) jobs(job jobs.Run) (all []jobs.Run, err error) {
 	evolves := job.Schedule == jobs.SchedulePublished || !reflect.ValueOf(job.Evolution()).IsZero()
 	if evolves && !slices.Contains(b.Methods, jobs.MethodEvoPress) {
-		return nil, fault.BadSetting("methods", "the job has settings of %s, which is not among them", jobs.MethodEvoPress)
+		return nil, fault.BadSetting("methods", "the job has settings of %s, which is not among these methods", jobs.MethodEvoPress)
 	}
 	if job.Measures() {
 		return nil, fault.BadSetting("fitness", "searches are compared by tokens of a text, which %s does not depend on", job.Fitness)
@@ -50,7 +50,7 @@ func (b SearchBench) jobs(job jobs.Run) (all []jobs.Run, err error) {
 			run.Schedule, run.Generations, run.Offspring, run.Mutations, run.Survivors, run.StageTokens = jobs.ScheduleScaled, 0, 0, 0, nil, nil
 		}
 		if slices.Contains(b.Methods[:i], method) {
-			return nil, fault.BadSetting("methods", "%s is there twice", method)
+			return nil, fault.BadSetting("methods", "%s is listed twice", method)
 		}
 		if err := run.Validate(); err != nil {
 			return nil, fault.AsUsage(err)
@@ -155,7 +155,7 @@ func benchSearch(ctx context.Context, folder string, marks []int64, heldOut int,
 		}
 		answers := optimizer.Progress().Incumbents
 		if len(answers) == 0 {
-			return curve, nil, fault.Job("evalworker: %s finds no answer within %d tokens", r.Job.Method, marks[len(marks)-1])
+			return curve, nil, fault.Job("evalworker: %s finds no result within %d tokens", r.Job.Method, marks[len(marks)-1])
 		}
 		ask.Trials, into = append(ask.Trials, search.Trial{Candidate: answers[0]}), append(into, &points[i])
 	}

@@ -101,7 +101,7 @@ func (s *service) stepAside(why error) {
 	}
 	if s.sick == nil {
 		s.well = make(chan struct{})
-		s.Log.Error("this machine steps aside and looks again later", "error", why.Error())
+		s.Log.Error("this machine stops taking tasks and will check again later", "error", why.Error())
 	}
 	s.sick, s.until, s.pause = why, time.Now().Add(s.pause), min(4*s.pause, mostAside)
 }
@@ -139,7 +139,7 @@ func (s *service) forOthers(ctx context.Context) bool {
 }
 
 // errSick is the error of a task that the worker had asked for before it fell sick.
-var errSick = errors.New("it is sick")
+var errSick = errors.New("it is unhealthy")
 
 // refusal returns an error if the activity of ctx is not even to be tried.
 func (s *service) refusal(ctx context.Context) error {
@@ -167,7 +167,7 @@ func (s *service) judge(ctx context.Context, err error) error {
 		}
 		s.stepAside(err)
 	}
-	return workflows.SteppedAside(fmt.Errorf("%s has stepped aside: %w", machine.Name(), err))
+	return workflows.SteppedAside(fmt.Errorf("%s has stopped taking tasks: %w", machine.Name(), err))
 }
 
 // ofMachine reports whether an error of an activity would not have happened on a healthy machine.

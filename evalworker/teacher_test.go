@@ -57,7 +57,7 @@ func TestTeacher(t *testing.T) {
 		t.Fatal(err)
 	}
 	wrong = runtest.NewFolder(t, changed, func(j *jobs.Run) { j.Teacher = swapped })
-	if _, err := RunLocal(t.Context(), wrong, 0, Options{}, nil); err == nil || !strings.Contains(err.Error(), "--teacher: its vocabulary is another one") {
+	if _, err := RunLocal(t.Context(), wrong, 0, Options{}, nil); err == nil || !strings.Contains(err.Error(), "--teacher: it has a different vocabulary") {
 		t.Errorf("a model with other tokens is accepted as a teacher: %v", err)
 	}
 }

@@ -100,9 +100,9 @@ func TestActivationsRefused(t *testing.T) {
 		c    model.Variant
 		want string
 	}{
-		"zeros":  {in8Bits(candidate(t, ck, map[string]string{"mlp.down_proj*": "rtn-4b-g32"})), "no runtime multiplies inputs of 8 bits with 4b-g32 "},
-		"groups": {in8Bits(candidate(t, ck, map[string]string{"mlp.down_proj*": "rtn-8b-g32-sym"})), "no runtime multiplies inputs of 8 bits with 8b-g32-sym "},
-		"fused":  {fused, "stored as 8b-gall-sym and 8b-gall-sym with inputs of 8 bits"},
+		"zeros":  {in8Bits(candidate(t, ck, map[string]string{"mlp.down_proj*": "rtn-4b-g32"})), "no runtime supports 8-bit activations with 4b-g32 "},
+		"groups": {in8Bits(candidate(t, ck, map[string]string{"mlp.down_proj*": "rtn-8b-g32-sym"})), "no runtime supports 8-bit activations with 8b-g32-sym "},
+		"fused":  {fused, "stored as 8b-gall-sym and 8b-gall-sym with 8-bit activations"},
 	} {
 		if _, err := HFPlan(ck, test.c, HFOptions{Format: FormatCompressed, Runtime: RuntimeVLLM}); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: %v, want %q", name, err, test.want)

@@ -34,10 +34,12 @@ func (e *hfExport) checkLibrary(s scheme, m *hfModule) error {
 	first := e.schemes[0]
 	switch {
 	case first.library() != s.library():
-		return fmt.Errorf("one folder cannot hold %s (%s), which %s loads, and levels that %s loads, such as %s: give all modules levels of one of them, dense or dropped (or write all as simulated, in 16 bits)",
+		return fmt.Errorf("one checkpoint cannot hold %s (%s), which %s loads, and levels "+
+			"that %s loads, such as %s: use levels of only one of these "+
+			"libraries, besides dense and drop (or use --simulated to write 16-bit weights)",
 			m.level, m.unit, s.library(), first.library(), first)
 	case first.kind != s.kind:
-		return fmt.Errorf("one folder cannot hold %s (%s) and %s, since transformers 4 loads one of them: use %[3]s there", m.level, m.unit, first)
+		return fmt.Errorf("one checkpoint cannot hold %s (%s) and %s, since transformers 4 loads only one of them: use %[3]s there", m.level, m.unit, first)
 	}
 	return nil
 }

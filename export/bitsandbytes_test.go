@@ -137,7 +137,7 @@ func TestFourBitRefused(t *testing.T) {
 		runtime string
 		want    string
 	}{
-		{map[string]string{"o_proj*": "nf4", "gate_proj*": "rtn-4b-g32"}, RuntimeTransformers, "one folder cannot hold rtn-4b-g32 (model.layers.0.mlp.gate_proj), which compressed-tensors loads, and levels that bitsandbytes loads, such as nf4"},
+		{map[string]string{"o_proj*": "nf4", "gate_proj*": "rtn-4b-g32"}, RuntimeTransformers, "one checkpoint cannot hold rtn-4b-g32 (model.layers.0.mlp.gate_proj), which compressed-tensors loads, and levels that bitsandbytes loads, such as nf4"},
 		{map[string]string{"o_proj*": "nf4", "gate_proj*": "fp4"}, RuntimeTransformers, "cannot hold fp4 (model.layers.0.mlp.gate_proj) and nf4"},
 		{map[string]string{"o_proj*": "nf4"}, RuntimeVLLM, "--runtime transformers"},
 	} {

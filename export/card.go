@@ -105,7 +105,7 @@ func (c Card) Markdown() []byte {
 		row("SHA-256 of the text", code(c.TextDigest))
 	}
 	if c.Seed != nil {
-		row("seed of the search", fmt.Sprint(*c.Seed))
+		row("search seed", fmt.Sprint(*c.Seed))
 	}
 	if c.Check != "" {
 		row("read back", c.Check)
@@ -114,7 +114,8 @@ func (c Card) Markdown() []byte {
 		fmt.Fprintf(&b, "\n%s\n", strings.ReplaceAll(n, "<", "\\<"))
 	}
 	if len(c.Scores) > 0 {
-		fmt.Fprintf(&b, "\n## Held-out text\n\nNats per token, windows of %d tokens, `paretopress` with %s numerics.\n\n", c.SeqLen, c.Scores[0].ScoredWith)
+		fmt.Fprintf(&b, "\n## Held-out text\n\nScores are in nats per token, measured "+
+			"on windows of %d tokens by `paretopress` with %s numerics.\n\n", c.SeqLen, c.Scores[0].ScoredWith)
 		head, line := "| model | bytes | windows |", "|---|---:|---:|"
 		for _, o := range objective.List() {
 			head, line = head+" "+o.Title+" |", line+"---:|"

@@ -23,7 +23,7 @@ func TestCard(t *testing.T) {
 	}.Markdown())
 	for _, want := range []string{
 		"# x.gguf\n", "| base | `a\\|b` |", "| SHA-256 of the base | `abcd` |", "| bytes | 1000 |\n| SHA-256 of x-00001-of-00002.gguf | `1234` |\n| SHA-256 of x-00002-of-00002.gguf | `5678` |\n", "| made by | `paretopress export` |",
-		"| seed of the search | 7 |", "`ef01`", "| read back | equal |", "\nA note.\n", "windows of 512 tokens, `paretopress` with exact numerics",
+		"| search seed | 7 |", "`ef01`", "| read back | equal |", "\nA note.\n", "windows of 512 tokens by `paretopress` with exact numerics",
 		"| dense | 9 | 3 | 0.00000 ± 0.00000 | 1.50000 ± 0.25000 |", "| f16 | 1 | 512 |\n| q4_K | 2 | 432 |", "Dropped: `model.layers.1.mlp`.",
 		"| model.layers.0.self_attn.k_proj | gptq-3b-g64 | f16 | 512 |",
 	} {

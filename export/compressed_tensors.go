@@ -130,7 +130,8 @@ func (e *hfExport) assignSchemes() error {
 				unseen = unseen || s.activations && !m.activations
 				if m.activations {
 					if s, ok = s.withActivations(); !ok {
-						return fmt.Errorf("no runtime multiplies inputs of 8 bits with %s (%s of %s): it takes int8, fp8 and -sym forms of 4 bits or of 8 bits without groups", s, m.level, m.unit)
+						return fmt.Errorf("no runtime supports 8-bit activations with %s (%s of %s): use "+
+							"int8, fp8, a 4-bit -sym level, or an 8-bit -sym level without groups", s, m.level, m.unit)
 					}
 				}
 				if m.scheme = s; !slices.Contains(e.schemes, s) {
@@ -146,7 +147,7 @@ func (e *hfExport) assignSchemes() error {
 		}
 	}
 	if slices.ContainsFunc(e.schemes, func(s scheme) bool { return s.format == formatInt && s.bits == 4 }) {
-		e.note("weights of 4 bits whose inputs have 8 take a byte each in the folder, as vLLM reads them")
+		e.note("4-bit weights with 8-bit activations take a byte each in the checkpoint, because vLLM reads them that way")
 	}
 	library := FormatCompressed
 	if len(e.schemes) > 0 {
@@ -164,10 +165,11 @@ func (e *hfExport) assignSchemes() error {
 		e.result.Format = e.schemes[0].format
 	}
 	if e.options.Runtime == RuntimeTransformers && slices.ContainsFunc(e.schemes, func(s scheme) bool { return !s.symmetric }) {
-		e.note("transformers needs compressed-tensors 0.15 to 0.17 for groups with zeros; 0.18 to 0.20 expect them in another shape than they pack")
+		e.note("transformers needs compressed-tensors 0.15 to 0.17 for groups with zero " +
+			"points; 0.18 to 0.20 expect them in a different shape from the one that they write")
 	}
 	if unseen {
-		e.note("the runtime rounds the inputs of int8 and fp8 modules to 8 bits, which was not evaluated")
+		e.note("the runtime quantizes the activations of int8 and fp8 modules to 8 bits, which was not evaluated")
 	}
 	return nil
 }
@@ -185,7 +187,7 @@ func checkRuntime(runtime string, s scheme, level, unit string) error {
 		return fmt.Errorf("vllm has no kernel for groups of %d columns (%s of %s): it takes g32, g64, g128 and gall", s.group, level, unit)
 	}
 	if s.bits == 8 && !s.symmetric {
-		return fmt.Errorf("vllm has no kernel for 8 bits with zeros (%s of %s): use its -sym form or int8", level, unit)
+		return fmt.Errorf("vllm has no kernel for 8 bits with zero points (%s of %s): use its -sym form or int8", level, unit)
 	}
 	return nil
 }
@@ -200,7 +202,7 @@ func (e *hfExport) checkFused(p *hfPart) error {
 			return "dense"
 		}
 		if s.activations {
-			return s.String() + " with inputs of 8 bits"
+			return s.String() + " with 8-bit activations"
 		}
 		return s.String()
 	}

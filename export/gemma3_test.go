@@ -80,7 +80,7 @@ func TestGemma3Scale(t *testing.T) {
 		"whole":       {large, nil, ""},
 		"without one": {large, drop("61"), "keep all blocks"},
 		"small":       {gemmaFolder(t, 2, nil), drop("1"), ""},
-		"of its own":  {gemmaFolder(t, 2, map[string]any{"query_pre_attn_scalar": 32}), nil, "write a Hugging Face folder"},
+		"of its own":  {gemmaFolder(t, 2, map[string]any{"query_pre_attn_scalar": 32}), nil, "write a Hugging Face checkpoint"},
 	} {
 		_, err := GGUFBytes(test.ck, test.cand, GGUFOptions{})
 		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {

@@ -141,8 +141,9 @@ func (f *file) create(path string, progress func(done, total int64) error) (GGUF
 }
 
 // noPictures is a note about files of models that also read pictures.
-const noPictures = "The model's part for pictures is left out: this one is for text. For llama.cpp that part is a file of its own, " +
-	"which convert_hf_to_gguf.py --mmproj writes from the folder; the mmproj file of any GGUF version of the model fits too."
+const noPictures = "The vision encoder is left out, so this file handles only text. llama.cpp loads " +
+	"the encoder from a separate file, which convert_hf_to_gguf.py --mmproj writes from " +
+	"the Hugging Face checkpoint; the mmproj file of any GGUF version of the model works too."
 
 // notes returns the differences between the file and the candidate.
 func (f *file) notes(rounded int) (notes []string) {

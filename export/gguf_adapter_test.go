@@ -249,7 +249,7 @@ func TestAdapterOfAnother(t *testing.T) {
 		{"lora", "LORA", "adapter.type"},
 		{"llama", "qwen3", `general.architecture is "qwen3"`},
 		{"lora_a", "lora_c", "lora_c"},
-		{"blk.0.attn_v.weight.lora_a", "blk.0.attn_w.weight.lora_a", "one factor of two"},
+		{"blk.0.attn_v.weight.lora_a", "blk.0.attn_w.weight.lora_a", "only one of its two LoRA factors"},
 		{"blk.0.attn_v", "blk.9.attn_v", "blk.9.attn_v"},
 		{"blk.0.attn_v", "blk.0.attn_k", ""}, // of the same shape
 		{"blk.0.attn_v", "blk.0.ffn_up", "have shapes"},

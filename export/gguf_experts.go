@@ -57,7 +57,7 @@ func fewerExperts(ck *model.Checkpoint, keep map[int][]int, o GGUFOptions) ([]*f
 				continue
 			}
 			if len(keep[block]) != n {
-				return nil, fmt.Errorf("export: block %d keeps %d experts and others %d: llama.cpp has one number for all", block, len(keep[block]), n)
+				return nil, fmt.Errorf("export: layer %d keeps %d experts and others %d, but llama.cpp needs the same number in every layer", block, len(keep[block]), n)
 			}
 			t := parts[i].tensors[j]
 			t.shape = append([]int{n}, from.Shape[1:]...)

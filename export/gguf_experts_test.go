@@ -82,7 +82,7 @@ func TestAllExperts(t *testing.T) {
 		t.Errorf("%d bytes of %d differ: %v", len(got), len(want), err)
 	}
 	for want, keep := range map[string]map[int][]int{
-		"0 experts": nil, "3 experts": {0: {0, 1, 1}, 1: {0, 1, 1}}, "one number for all": {0: {0}},
+		"0 experts": nil, "3 experts": {0: {0, 1, 1}, 1: {0, 1, 1}}, "the same number in every layer": {0: {0}},
 	} {
 		if _, err := FewerExperts(filepath.Join(dir, "no.gguf"), ck, keep, GGUFOptions{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v", keep, err)

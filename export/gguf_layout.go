@@ -68,21 +68,22 @@ func newLayout(ck *model.Checkpoint, cand model.Variant) (layout, error) {
 		block := l.blocks[slices.Index(absent, true)/2]
 		return l, fmt.Errorf("export: only %s is dropped, but architecture %s of llama.cpp needs attention and MLP in every block: drop all of block %d, or keep it", single, l.arch, block)
 	case differ && !c.FitsDeci():
-		return l, fmt.Errorf("export: %s, but architecture %s of llama.cpp has one width for all blocks: give all blocks the same", l.config.WidthDifference(l.blocks), l.arch)
+		return l, fmt.Errorf("export: %s, but architecture %s of llama.cpp needs one width for all layers: give every layer the same width", l.config.WidthDifference(l.blocks), l.arch)
 	case differ:
 		l.arch = model.GGUFDeci
 	}
 	l.pairs = model.GGUFPairs(l.arch)
 	for at, b := range l.blocks {
 		if l.config.WindowEvery > 0 && l.config.Window(at) != c.Window(b) {
-			return l, fmt.Errorf("export: without block %d others have another number, by which architecture %s of llama.cpp gives them a sliding window: keep it", at, l.arch)
+			return l, fmt.Errorf("export: dropping layer %d renumbers the later layers, and "+
+				"architecture %s of llama.cpp assigns sliding windows by layer number: keep it", at, l.arch)
 		}
 	}
 	if err := l.config.CheckGGUF(); err != nil {
 		if len(cand) > 0 && c.CheckGGUF() == nil {
-			return l, fmt.Errorf("export: %w: keep all blocks and heads, or write a Hugging Face folder", err)
+			return l, fmt.Errorf("export: %w: keep all blocks and heads, or write a Hugging Face checkpoint", err)
 		}
-		return l, fmt.Errorf("export: %w: write a Hugging Face folder, as run --deployable vllm does", err)
+		return l, fmt.Errorf("export: %w: write a Hugging Face checkpoint, as run --deployable vllm does", err)
 	}
 	switch n := l.config.FullLayers; {
 	case l.config.SlidingWindow == 0:

@@ -92,7 +92,7 @@ func (f *file) copyKeys(stored gguf.Metadata) {
 // sentences turns the warnings of a checkpoint into notes.
 func sentences(warnings []string) (notes []string) {
 	for _, line := range warnings {
-		notes = append(notes, "Of the source, "+line+".")
+		notes = append(notes, "Note on the source model: "+line+".")
 	}
 	return notes
 }
@@ -115,7 +115,7 @@ func (f *file) convertKeys(ck *model.Checkpoint, name string) error {
 		return err
 	}
 	if err := v.CheckGGUF(); err != nil {
-		return fmt.Errorf("export: a GGUF file cannot have this tokenizer, a Hugging Face folder can: %w", err)
+		return fmt.Errorf("export: this tokenizer can be exported in a Hugging Face checkpoint, but not in a GGUF file: %w", err)
 	}
 	v.WriteGGUF(&f.meta)
 	g, err := ck.Generation()
@@ -125,8 +125,8 @@ func (f *file) convertKeys(ck *model.Checkpoint, name string) error {
 	g.WriteGGUF(&f.meta)
 	f.warnings = sentences(ck.Warnings())
 	for _, id := range g.WriteEnds(&f.meta, v) {
-		f.warnings = append(f.warnings, fmt.Sprintf("llama.cpp may write on after the end token %s (%d), since its three keys for end tokens are taken: "+
-			"put the tokens that matter first in eos_token_id of %s, and export again.", v.Tokens[id].Text, id, model.GenerationFile))
+		f.warnings = append(f.warnings, fmt.Sprintf("llama.cpp may keep generating after the end token %s (%d), since its three keys for end "+
+			"tokens are taken: put the tokens that matter first in eos_token_id of %s, and export again.", v.Tokens[id].Text, id, model.GenerationFile))
 	}
 	return nil
 }

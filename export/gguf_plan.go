@@ -252,7 +252,8 @@ func (p *planner) unsupported(t *tensor, l model.Replacement) error {
 	if near != packed.F16 {
 		name = near.String()
 	}
-	return fmt.Errorf("export: %s is at level %s, which no type of llama.cpp stores: the nearest that loads is %s (or write it as simulated, in 16 bits)", t.unit, t.level, name)
+	return fmt.Errorf("export: %s is at level %s, which no type of llama.cpp stores: the "+
+		"nearest that loads is %s (or use --simulated to write 16-bit weights)", t.unit, t.level, name)
 }
 
 // plain writes a tensor in 16 bits.

@@ -110,7 +110,7 @@ func sourceParts(ck *model.Checkpoint, changes map[string]change, o GGUFOptions)
 		parts, whole.tensors = append(parts, part), append(whole.tensors, part.tensors...)
 	}
 	for _, unit := range slices.Sorted(maps.Keys(left)) {
-		return nil, fmt.Errorf("export: %s is not a matrix of the model with a tensor of its own", unit)
+		return nil, fmt.Errorf("export: %s is not a matrix that has its own tensor in the model", unit)
 	}
 	dropFP8Scales(ck, parts...)
 	parts[0].warnings = append(parts[0].warnings, whole.fp8Notes()...)
@@ -151,7 +151,7 @@ func without(m gguf.Metadata, prefix string) gguf.Metadata {
 func (t *tensor) round(ck *model.Checkpoint, l level.Level) error {
 	kind, ok := l.GGML()
 	if !ok || l.Calibrated() || l.Narrower() {
-		return fmt.Errorf("export: %s cannot be %v: no more is known of the model than the list of its matrices, which take ggml's types without calibration, such as q4_K", t.unit, l)
+		return fmt.Errorf("export: %s cannot be %v: this architecture supports only ggml's quantization types without calibration, such as q4_K", t.unit, l)
 	}
 	rows, cols := t.matrix()
 	if err := l.Fits(rows, cols); err != nil {
@@ -169,7 +169,7 @@ func (t *tensor) round(ck *model.Checkpoint, l level.Level) error {
 func (t *tensor) replace(r model.Replacement) error {
 	g, ok := r.Weights.(*packed.GGML)
 	if !ok {
-		return fmt.Errorf("export: %s cannot be %s: no more is known of the model than the list of its matrices, which take ggml's types", t.unit, r.Name)
+		return fmt.Errorf("export: %s cannot be %s: this architecture supports only ggml's quantization types", t.unit, r.Name)
 	}
 	rows, cols := t.matrix()
 	if n, m := g.Shape(); n != rows || m != cols {

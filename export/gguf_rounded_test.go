@@ -112,12 +112,12 @@ func TestRoundGGUFNothing(t *testing.T) {
 func TestRoundGGUFRefuses(t *testing.T) {
 	ck := mixture(t, 1)
 	for text, want := range map[string]string{
-		"blk.0.attn_q.weight: gptq-q4_K":         "ggml's types without calibration",
-		"blk.0.attn_q.weight: magnitude-0.50":    "ggml's types without calibration",
-		"blk.0.attn_q.weight: drop":              "ggml's types without calibration",
+		"blk.0.attn_q.weight: gptq-q4_K":         "ggml's quantization types without calibration",
+		"blk.0.attn_q.weight: magnitude-0.50":    "ggml's quantization types without calibration",
+		"blk.0.attn_q.weight: drop":              "ggml's quantization types without calibration",
 		"blk.0.ffn_gate_inp.weight: q8_0":        `no module or sub-block "blk.0.ffn_gate_inp.weight"`,
 		"blk.0.ffn: drop":                        `no module or sub-block "blk.0.ffn"`,
-		"blk.0.attn_q.weight: width-32+q8_0":     "cannot be left out",
+		"blk.0.attn_q.weight: width-32+q8_0":     "cannot be pruned individually",
 		`.*=q4_K` + "\nblk.0.ffn_x.weight: q8_0": "no module",
 	} {
 		levels, err := level.ParseConfig("levels", []byte(text), ck.Config(), nil)

@@ -18,13 +18,13 @@ func (e *hfExport) planCache() error {
 	case c == nil:
 		return nil
 	case e.options.Runtime != RuntimeVLLM:
-		return errors.New("only vllm has a cache in fp8 (--runtime vllm)")
+		return errors.New("only vllm supports an fp8 KV cache (--runtime vllm)")
 	case !e.config.LikeLlama():
-		return fmt.Errorf("folders of architecture %s have no place for the scales of a cache in fp8", e.config.Arch)
+		return fmt.Errorf("checkpoints of architecture %s cannot store the scales of an fp8 KV cache", e.config.Arch)
 	case len(c) != e.config.Layers:
-		return fmt.Errorf("a cache of %d layers for a model of %d", len(c), e.config.Layers)
+		return fmt.Errorf("a KV cache of %d layers for a model of %d", len(c), e.config.Layers)
 	}
-	e.note("vllm stores keys and values in fp8, with scales that were calibrated: vllm serve FOLDER --kv-cache-dtype fp8")
+	e.note("the checkpoint has calibrated scales for an fp8 KV cache; to use them, run vllm serve DIRECTORY --kv-cache-dtype fp8")
 	return nil
 }
 

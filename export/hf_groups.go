@@ -58,6 +58,7 @@ func (e *hfExport) checkGroups() error {
 	if len(fits) > 0 {
 		other = fmt.Sprintf("g%d", fits[0])
 	}
-	return fmt.Errorf("%s does not fit %d matrices (%s), whose rows of %s weights are not a multiple of %d: use %s there (or write all as simulated, in 16 bits)",
+	return fmt.Errorf("%s does not fit %d matrices (%s), whose rows of %s weights are not a "+
+		"multiple of %d: use %s there (or use --simulated to write 16-bit weights)",
 		level, unfit, strings.Join(kinds, ", "), strings.Join(cols, " and "), layout.Group, strings.Replace(level, fmt.Sprintf("g%d", layout.Group), other, 1))
 }

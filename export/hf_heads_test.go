@@ -26,7 +26,7 @@ func TestHeadsThatDoNotDivide(t *testing.T) {
 				if err != nil {
 					t.Errorf("%s, groups-%d: %v", arch, n, err)
 				}
-			} else if err == nil || !strings.Contains(err.Error(), "groups-3 keeps 6 of 8 attention heads") || !strings.Contains(err.Error(), "64: groups-1, groups-2 do") {
+			} else if err == nil || !strings.Contains(err.Error(), "groups-3 keeps 6 of 8 attention heads") || !strings.Contains(err.Error(), "64: choose from groups-1, groups-2 (") {
 				t.Errorf("%s, groups-%d: error %v", arch, n, err)
 			}
 		}

@@ -207,7 +207,7 @@ func (e *hfExport) checkHeads() error {
 	}
 	remedy := "use --format gguf"
 	if len(counts) > 0 {
-		remedy = fmt.Sprintf("%s do (or use --format gguf)", strings.Join(counts, ", "))
+		remedy = fmt.Sprintf("choose from %s (or use --format gguf)", strings.Join(counts, ", "))
 	}
 	return fmt.Errorf("groups-%d keeps %w: %s", e.folder.Portions(0, model.Attention), err, remedy)
 }

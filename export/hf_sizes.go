@@ -21,7 +21,8 @@ type HFSizes struct {
 func HFBytes(ck *model.Checkpoint, o HFOptions) (HFSizes, error) {
 	o.Format = FormatCompressed
 	if c := ck.Config(); !c.LikeLlama() {
-		return HFSizes{}, fmt.Errorf("export: folders of architecture %s can only have weights of 16 bits and more: write a GGUF file, which keeps levels small", c.Arch)
+		return HFSizes{}, fmt.Errorf("export: Hugging Face checkpoints of architecture %s can only have "+
+			"weights of 16 bits or more: write a GGUF file, which stores quantized weights", c.Arch)
 	}
 	e, err := newHFExport(ck, nil, o)
 	if err != nil {
@@ -85,7 +86,7 @@ func (s HFSizes) Integers(m model.Module, l packed.Layout, activations bool) (in
 	}
 	if activations {
 		if scheme, ok = scheme.withActivations(); !ok {
-			return 0, fmt.Errorf("export: no runtime multiplies inputs of 8 bits with %v of %s", l, m.Name)
+			return 0, fmt.Errorf("export: no runtime supports 8-bit activations with %v of %s", l, m.Name)
 		}
 	}
 	if err := checkRuntime(s.runtime, scheme, l.String(), m.Name); err != nil {

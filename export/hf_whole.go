@@ -23,7 +23,9 @@ func (e *hfExport) planWhole() error {
 		level := e.cand[unit]
 		small = small || level.Weights == nil || compressed(level.Weights)
 		if e.options.Format != FormatDense && compressed(level.Weights) {
-			return fmt.Errorf("folders of architecture %s can only have weights of 16 bits and more, not level %s of %s: write a GGUF file, which keeps levels small (or write all as simulated, in 16 bits)", c.Arch, level.Name, unit)
+			return fmt.Errorf("checkpoints of architecture %s can only have weights "+
+				"of 16 bits or more, not level %s of %s: write a GGUF file, which "+
+				"stores quantized weights (or use --simulated to write 16-bit weights)", c.Arch, level.Name, unit)
 		}
 	}
 	narrowed, err := c.Narrowed(e.cand)
@@ -45,7 +47,7 @@ func (e *hfExport) planWhole() error {
 	}
 	e.folder = whole(narrowed)
 	if small {
-		e.note("the folder is as large as that of the model: a GGUF file keeps levels small")
+		e.note("the checkpoint is as large as the original: export a GGUF file to save space")
 	}
 	return nil
 }

@@ -48,7 +48,7 @@ func ParseCacheType(name string) (packed.GGMLType, error) {
 		}
 		names = append(names, t.String())
 	}
-	return 0, fmt.Errorf("llama.cpp has no cache of type %q: want %s", name, strings.Join(names, ", "))
+	return 0, fmt.Errorf("llama.cpp has no KV cache of type %q: want %s", name, strings.Join(names, ", "))
 }
 
 // Numbers of llama.cpp's defaults and of its buffers.
@@ -141,10 +141,10 @@ func (h Holding) At(n int, keys, values CacheType) (Memory, error) {
 	seen := map[int]bool{} // lengths of caches, each with a mask of its own
 	for _, l := range h.layers {
 		if l.values == 0 && keys != values {
-			return m, fmt.Errorf("keys in %v and values in %v: latent attention has one type for both", keys, values)
+			return m, fmt.Errorf("keys in %v and values in %v: latent attention needs the same KV cache type for both", keys, values)
 		}
 		if l.keyHead%keys.Block() != 0 || l.valueHead%values.Block() != 0 {
-			return m, fmt.Errorf("heads of %d numbers are not whole blocks of %v keys and %v values", l.keyHead, keys, values)
+			return m, fmt.Errorf("the head dimension %d is not a multiple of the block sizes of %v keys and %v values", l.keyHead, keys, values)
 		}
 		room := cells
 		if l.window > 0 {

@@ -93,13 +93,13 @@ func newMLXExport(ck *model.Checkpoint, o MLXOptions) (mlxExport, error) {
 		result: HFResult{Format: FormatMLX, Dtype: dtype, Notes: sentences(ck.Warnings())},
 	}
 	if ck.Pictures() {
-		e.note("the model's part for pictures is left out: this folder is for text")
+		e.note("the vision encoder is left out, so this MLX model handles only text")
 	}
 	if c := e.config; c.LikeLlama() && c.SlidingWindow > 0 && c.SlidingWindow < c.MaxPositions {
 		e.note("mlx-lm ignores the sliding window of %d positions: results differ in longer texts", c.SlidingWindow)
 	}
 	if len(e.config.MTP()) > 0 {
-		e.note("the head for multi-token prediction is left out, since mlx-lm does not use it")
+		e.note("the MTP head is left out, since mlx-lm does not use it")
 	}
 	out := mlxExport{e, folder}
 	if out.copiesHead() && !e.config.TieEmbeddings {
@@ -125,7 +125,7 @@ func (e mlxExport) arrays(cand model.Variant, simulated bool) (list []array, qua
 	for _, unit := range slices.Sorted(maps.Keys(cand)) {
 		m, known := shapes[unit]
 		if w := cand[unit].Weights; !known || w == nil || !sameShape(w, m) {
-			return nil, nil, fmt.Errorf("level %s of %s: a folder for MLX has all matrices of the model, in their own shapes", cand[unit].Name, unit)
+			return nil, nil, fmt.Errorf("level %s of %s: an MLX model cannot have dropped or narrowed matrices", cand[unit].Name, unit)
 		}
 	}
 	var modules ordered.Object
@@ -195,7 +195,8 @@ func affineLayout(w model.Weights) (l packed.AffineLayout, ok bool) {
 // fits returns an error if the folder cannot hold a tensor in a layout.
 func (e mlxExport) fits(t model.MLXTensor, l packed.AffineLayout) error {
 	if l.BF16 != e.BF16 {
-		return fmt.Errorf("the folder is in %s, and MLX would compute in float32 with scales of another type: take levels that end in -%s, or --dense %s",
+		return fmt.Errorf("the MLX model is in %s, and MLX would compute in float32 with "+
+			"scales of another type: use levels that end in -%s, or --dense %s",
 			e.options.Dtype, strings.ToLower(e.options.Dtype), strings.ToLower(l.Type()))
 	}
 	if err := l.Check(t.Shape[len(t.Shape)-1]); err != nil {

@@ -44,7 +44,7 @@ func (s MLXSizes) Has(unit string) bool { return s.units[unit] != nil }
 func (s MLXSizes) Layout(name string) (packed.AffineLayout, error) {
 	l, ok := packed.ParseAffineLayout(name + "-" + strings.ToLower(s.export.options.Dtype))
 	if !ok {
-		return l, fmt.Errorf("export: MLX has no type %q: want bits and a group, as in 4b-g64", name)
+		return l, fmt.Errorf("export: MLX has no type %q: want bits and a group size, as in 4b-g64", name)
 	}
 	return l, l.Check(0)
 }

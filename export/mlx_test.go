@@ -143,9 +143,9 @@ func TestMLXSettings(t *testing.T) {
 	}
 	dir := filepath.Join(t.TempDir(), "mlx")
 	for want, cand := range map[string]model.Variant{
-		"MLX loads levels like cd-4b-g64-f16": with("q4_0"),
-		"take levels that end in -f16":        with("rtn-4b-g64-bf16"),
-		"has all matrices of the model":       {"model.layers.1.mlp": {Name: "drop"}},
+		"MLX loads levels like cd-4b-g64-f16":      with("q4_0"),
+		"use levels that end in -f16":              with("rtn-4b-g64-bf16"),
+		"cannot have dropped or narrowed matrices": {"model.layers.1.mlp": {Name: "drop"}},
 	} {
 		_, err := MLX(dir, ck, cand, MLXOptions{Dtype: "F16"})
 		require.ErrorContains(t, err, want)

@@ -44,7 +44,7 @@ func Cached(keys, values CacheType, c model.Config, peaks []model.CachePeaks) (m
 		case !of.kind.Calibrated():
 			r.Inputs, err = cacheRounding(of.unit, of.kind, c.HeadDim, model.CachePeaks{})
 		case len(peaks) != c.Layers:
-			err = errors.New("level: a cache of type " + r.Name + " needs calibration")
+			err = errors.New("level: a KV cache of type " + r.Name + " needs calibration")
 		default:
 			r.Source = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, peaks)))
 			r.Layers = make([]model.Rounding, c.Layers)

@@ -119,7 +119,7 @@ func (p *configParser) line(number int, text string) error {
 	}
 	if _, known := p.known[unit]; !known {
 		if strings.Contains(unit, "*") {
-			return fmt.Errorf("the model has no module or sub-block %q: a line for several is a regular expression and =, such as attn_q=q4_K", short(unit))
+			return fmt.Errorf("the model has no module or sub-block %q: to match several, write PATTERN=TYPE, such as attn_q=q4_K", short(unit))
 		}
 		return fmt.Errorf("the model has no module or sub-block %q", short(unit))
 	}
@@ -133,7 +133,7 @@ func (p *configParser) line(number int, text string) error {
 		}
 		name, ok := p.aliases(unit, n)
 		if !ok {
-			return fmt.Errorf("the bank declares no level %d of %s: paretopress bank import makes one of EvoPress's database", n, unit)
+			return fmt.Errorf("the bank declares no level %d of %s: import EvoPress's database with paretopress bank import", n, unit)
 		}
 		level = name
 	}
@@ -152,13 +152,13 @@ func (p *configParser) line(number int, text string) error {
 	case subBlock && m.Role.Sub() == model.Attention && !plain && (l.groups == 0 || l.Stored()):
 		return fmt.Errorf("sub-block %s can be dense or drop, or have fewer KV heads as in groups-2, not %s", unit, level)
 	case l.Narrower() && !p.config.Narrows():
-		return fmt.Errorf("%s cannot be %s: heads and channels of architecture %s cannot be left out one by one", unit, level, p.config.Arch)
+		return fmt.Errorf("%s cannot be %s: heads and channels of architecture %s cannot be pruned individually", unit, level, p.config.Arch)
 	case l.Narrower() && !subBlock:
-		return fmt.Errorf("%s cannot be %s: a width is a level of an MLP, as %s, and groups are one of attention", unit, level, p.config.SubBlock(0, model.MLP))
+		return fmt.Errorf("%s cannot be %s: width levels apply to an MLP, such as %s, and groups levels apply to attention", unit, level, p.config.SubBlock(0, model.MLP))
 	case outside && l == Drop:
 		return fmt.Errorf("%s cannot be dropped", unit)
 	case outside && l.RoundsInputs():
-		return fmt.Errorf("%s cannot be %s: only modules of layers have inputs of 8 bits", unit, level)
+		return fmt.Errorf("%s cannot be %s: only modules inside layers can have 8-bit activations", unit, level)
 	}
 	if !l.Dense() {
 		p.out[unit] = l
@@ -175,7 +175,7 @@ func (p *configParser) fits(unit string) error {
 			portions = "channels"
 		}
 		if n := p.config.Portions(m.Block, m.Role.Sub()); l.Kept() > n {
-			return fmt.Errorf("it has %d %s, not as many as %v keeps", n, portions, l)
+			return fmt.Errorf("it has %d %s, fewer than %v keeps", n, portions, l)
 		}
 		return nil
 	}
@@ -191,7 +191,8 @@ func (p *configParser) fits(unit string) error {
 // ErrCalibratedWidth returns the error for a level that combines a width or groups with a method
 // that needs calibration on the inputs of the whole sub-block.
 func ErrCalibratedWidth(l Level) error {
-	return fmt.Errorf("level %v: calibrated levels are of whole sub-blocks: a width and groups go with levels that need no calibration", l)
+	return fmt.Errorf("level %v: calibrated levels need the whole sub-block, so width "+
+		"and groups can only be combined with levels that need no calibration", l)
 }
 
 // dropLine reads a line of an EvoPress drop file.

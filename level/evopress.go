@@ -27,7 +27,7 @@ func (a Assignment) EvoPressLevels(c model.Config) ([]byte, error) {
 		fmt.Fprintf(&b, "%s: %d\n", m.Name, number)
 	}
 	for _, unit := range slices.Sorted(maps.Keys(left)) {
-		return nil, fmt.Errorf("level %v of %s: a file of EvoPress's levels has linear modules alone", left[unit], unit)
+		return nil, fmt.Errorf("level %v of %s: an EvoPress level file can only list linear modules", left[unit], unit)
 	}
 	return b.Bytes(), nil
 }
@@ -56,7 +56,7 @@ func (a Assignment) EvoPressDrops(c model.Config) ([]byte, error) {
 		}
 	}
 	for _, unit := range slices.Sorted(maps.Keys(left)) {
-		return nil, fmt.Errorf("level %v of %s: a file of EvoPress's drops has whole sub-blocks alone", left[unit], unit)
+		return nil, fmt.Errorf("level %v of %s: an EvoPress drop file can only list whole sub-blocks", left[unit], unit)
 	}
 	return b.Bytes(), nil
 }

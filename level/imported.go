@@ -100,5 +100,5 @@ func (i imported) Bytes(rows, cols int) int64 {
 
 // Build returns an error that says where the level comes from.
 func (i imported) Build([]float32, int, int, *obs.Factor) (packed.Matrix, error) {
-	return nil, fmt.Errorf("the bank %s is gone or damaged: paretopress bank import makes it again", i.source)
+	return nil, fmt.Errorf("the bank %s is gone or damaged: recreate it with paretopress bank import", i.source)
 }

@@ -68,7 +68,7 @@ func parseName(name string) (Level, error) {
 		return l, err
 	}
 	if l.Type() != "" || l.operator == nil || l.method.Activations == (quant.Activations{}) {
-		return Level{}, fmt.Errorf("level %q: inputs are rounded to 8 bits for products with integers or FP8 numbers, as in int8%s, not with %s", name, roundedInputs, weights)
+		return Level{}, fmt.Errorf("level %q: 8-bit activations need integer or FP8 weights, as in int8%s, and do not work with %s", name, roundedInputs, weights)
 	}
 	l.rounded = true
 	return l, nil
@@ -82,14 +82,14 @@ func parseWeights(name string) (Level, error) {
 	case err != nil || !joined:
 		return l, err
 	case !l.Narrower() && !l.Pruned():
-		return Level{}, fmt.Errorf("level %q: only a width, groups or a pattern can have a way to store weights joined to them", name)
+		return Level{}, fmt.Errorf("level %q: only a width, groups or a sparsity pattern can be combined with a weight format", name)
 	}
 	stored, err := parse(rest)
 	if err == nil && l.Pruned() {
 		return l.join(stored)
 	}
 	if err == nil && stored.operator == nil {
-		err = fmt.Errorf("level %q: %v can have a way to store weights joined, not %s", name, l, rest)
+		err = fmt.Errorf("level %q: %v can be combined with a weight format, but not with %s", name, l, rest)
 	}
 	return stored.Narrow(l), err
 }
@@ -127,7 +127,7 @@ func kept(name, what string, m *Method) (int, error) {
 	digits := strings.TrimPrefix(name, m.Name+"-")
 	n, err := strconv.Atoi(digits)
 	if err != nil || n < 1 || strconv.Itoa(n) != digits {
-		return 0, fmt.Errorf("level %q: want a number of %s from 1 on, as in %s", name, what, m.Examples[0])
+		return 0, fmt.Errorf("level %q: want a positive number of %s, as in %s", name, what, m.Examples[0])
 	}
 	return n, nil
 }

@@ -34,7 +34,7 @@ func (p *configParser) typeLine(number int, text string) error {
 		}
 	}
 	if !matched {
-		return fmt.Errorf("no matrix of the model has a name in GGUF files that %s matches", short(pattern))
+		return fmt.Errorf("no matrix of the model has a GGUF tensor name that matches %s", short(pattern))
 	}
 	return nil
 }

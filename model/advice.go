@@ -91,7 +91,7 @@ func adviseQuantized(err error) error {
 func adviseGGUF(err error) error {
 	switch {
 	case errors.Is(err, ErrUnsupported):
-		return advise(err, "give the model's Hugging Face folder, or convert that again with today's llama.cpp (%s)", convertCommand("FOLDER"))
+		return advise(err, "give the model's Hugging Face checkpoint, or convert that again with a current llama.cpp (%s)", convertCommand("FOLDER"))
 	case errors.Is(err, ErrMalformed):
 		return advise(err, "convert the model again (%s), or download the file again", convertCommand("FOLDER"))
 	}

@@ -93,7 +93,7 @@ func Open(ref string) (*Checkpoint, error) { return open(ref, false) }
 func OpenAny(ref string) (*Checkpoint, error) { return open(ref, true) }
 
 // whoTakesListed ends the refusal of a model that only [OpenAny] opens.
-const whoTakesListed = "model info and export --config take it, and so do run and eval, which may need llama.cpp"
+const whoTakesListed = "it works with model info and export --config, and with run and eval, which may need llama.cpp"
 
 func open(ref string, any bool) (*Checkpoint, error) {
 	if ref == Builtin {
@@ -104,7 +104,7 @@ func open(ref string, any bool) (*Checkpoint, error) {
 		return nil, fmt.Errorf("model %w", link)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("model %s: %w: give a Hugging Face folder, a .gguf file or %q", ref, fs.ErrNotExist, Builtin)
+		return nil, fmt.Errorf("model %s: %w: give a Hugging Face checkpoint, a .gguf file or %q", ref, fs.ErrNotExist, Builtin)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("model %s: %w", ref, err)
@@ -216,7 +216,7 @@ func lazy[T any](c *Checkpoint, read func() (*T, error)) func() (*T, error) {
 		}
 		t, err := read()
 		if c.folder != nil {
-			err = adviseMalformed(err, "copy intact tokenizer files from the original model into the folder")
+			err = adviseMalformed(err, "copy intact tokenizer files from the original model into the directory")
 			err = adviseFolder(err, c.ref)
 		}
 		if err = adviseGGUF(adviseMalformed(err, convertAgain)); err != nil {

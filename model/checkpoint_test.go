@@ -231,10 +231,10 @@ func TestOpenErrors(t *testing.T) {
 		want      []string
 		kind      error
 	}{
-		{"missing", "no/such/model", []string{"model no/such/model", "give a Hugging Face folder"}, fs.ErrNotExist},
+		{"missing", "no/such/model", []string{"model no/such/model", "give a Hugging Face checkpoint"}, fs.ErrNotExist},
 		{"no config", remove("config.json"), []string{"no config.json"}, ErrMalformed},
 		{"no weights", remove("model.safetensors"), []string{"neither model.safetensors nor"}, ErrMalformed},
-		{"not a model", loose, []string{"loose.safetensors: not a model file"}, ErrMalformed},
+		{"not a model", loose, []string{"loose.safetensors: not a GGUF model file"}, ErrMalformed},
 		{"empty file", change(func(dir string) { writeFile(t, dir, "model.safetensors", nil) }), []string{"model.safetensors: the file is empty"}, ErrMalformed},
 		{"config of nonsense", change(func(dir string) { writeFile(t, dir, "config.json", []byte("x")) }), []string{"config.json: "}, ErrMalformed},
 		{"truncated", change(func(dir string) {
@@ -260,13 +260,13 @@ func TestOpenErrors(t *testing.T) {
 			data[len(data)-1]++
 			writeFile(t, dir, "model-00003.safetensors", data)
 			index["a.b"] = "model-00003.safetensors"
-		}), []string{"is in another file of the model too, with other weights"}, ErrMalformed},
+		}), []string{"is in another file of the model too, with different weights"}, ErrMalformed},
 		{"no index and a missing part", change(func(dir string) {
 			shard(t, dir)
 			if err := errors.Join(os.Remove(filepath.Join(dir, "model.safetensors.index.json")), os.Remove(filepath.Join(dir, "model-00001-of-00002.safetensors"))); err != nil {
 				t.Fatal(err)
 			}
-		}), []string{"model-00002-of-00002.safetensors are not one complete set (the folder has 1)"}, ErrMalformed},
+		}), []string{"model-00002-of-00002.safetensors are not one complete set (the directory has 1)"}, ErrMalformed},
 	} {
 		ck, err := Open(test.ref)
 		if err == nil {

@@ -85,7 +85,9 @@ func parseQuantization(data json.RawMessage) (*quantizationJSON, error) {
 	case q.Method == "" && q.Bits > 0 && q.GroupSize > 0:
 		return nil, nil // see unpackMLX
 	case q.Method != "compressed-tensors":
-		return nil, advise(fault.Unsupported("quantization_config of method %q", q.Method), "give the model in F32, F16, BF16 or FP8, as GGUF, in compressed-tensors, GPTQ, AWQ or the 4 bits of bitsandbytes (if its weights are such numbers, remove quantization_config from config.json)")
+		return nil, advise(fault.Unsupported("quantization_config of method %q", q.Method), "give the model in F32, F16, BF16 or FP8, as GGUF, in "+
+			"compressed-tensors, GPTQ, AWQ or the 4 bits of bitsandbytes (if its "+
+			"weights are not quantized, remove quantization_config from config.json)")
 	case q.KVCache.check() != nil:
 		return nil, q.KVCache.check()
 	case q.Sparsity.Format != "" && q.Sparsity.Format != "dense":
@@ -255,7 +257,7 @@ func (c *Checkpoint) replace(name string, w *compressed) error {
 	scales, ok := c.tensors[name+"_scale"]
 	switch {
 	case !ok || !scales.kind.Known():
-		return fault.Malformed("tensor %s_scale is missing or of a type that is not a number's", name)
+		return fault.Malformed("tensor %s_scale is missing or not of a numeric type", name)
 	case elements(scales.Shape) == 1:
 		w.groups, w.shared = 1, w.rows > 1
 	case len(scales.Shape) > 0 && len(scales.Shape) <= 2 && scales.Shape[0] == w.rows:

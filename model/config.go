@@ -87,7 +87,7 @@ func (c Config) Summary(name string) string {
 // llama too, so a mixture is said to be one.
 func (c Config) Family() string {
 	if c.Experts.Count > 0 {
-		return "a mixture of experts of architecture " + c.Arch
+		return "a mixture-of-experts (MoE) model of architecture " + c.Arch
 	}
 	return "architecture " + c.Arch
 }

@@ -125,7 +125,7 @@ func (c *Checkpoint) convertAll(f *conversion, config []byte) (*converter, error
 	maps.DeleteFunc(v.unused, func(name string, _ Tensor) bool { return endsInAny(name, unread) })
 	odd := slices.Sorted(maps.Keys(v.unused))
 	if i := slices.IndexFunc(odd, mtpTensor.MatchString); i >= 0 {
-		return nil, fault.Malformed("tensor %s is not part of a complete head of this architecture", odd[i])
+		return nil, fault.Malformed("tensor %s is not part of a complete MTP head of this architecture", odd[i])
 	}
 	return v, c.leaveOutExtras(odd)
 }

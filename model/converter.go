@@ -54,8 +54,8 @@ func (v *converter) fail(err error) { v.err = cmp.Or(v.err, err) }
 // Its converter would write a file of another model.
 func (v *converter) refuseIf(asked bool, format string, args ...any) {
 	if asked {
-		v.fail(advise(fault.Unsupported("%s, which architecture %s of llama.cpp does not compute", fmt.Sprintf(format, args...), v.family.gguf),
-			"no GGUF file holds this model; correct config.json if it is wrong"))
+		v.fail(advise(fault.Unsupported("%s, which architecture %s of llama.cpp does not implement", fmt.Sprintf(format, args...), v.family.gguf),
+			"GGUF cannot represent this model; correct config.json if it is wrong"))
 	}
 }
 
@@ -110,7 +110,7 @@ func (v *converter) wholeRotary() {
 func (v *converter) mixture(count, used int) int {
 	count = v.within("the number of experts", or(v.json.LocalExperts, or(v.json.Experts, count)), 1, maxExperts)
 	v.set("expert_count", count)
-	v.set("expert_used_count", v.within("the number of experts of a token", or(v.json.ExpertsUsed, used), 1, count))
+	v.set("expert_used_count", v.within("the number of experts per token", or(v.json.ExpertsUsed, used), 1, count))
 	return count
 }
 

@@ -29,9 +29,11 @@ func (v *converter) checkMembers() {
 	switch names := strings.Join(unknown, ", "); {
 	case len(unknown) == 0:
 	case strings.Contains(string(all["auto_map"]), "AutoModel"):
-		v.fail(advise(fault.Unsupported("%s in config.json, for code of the model's own (auto_map), which architecture %s of llama.cpp does not compute", names, v.family.gguf),
+		v.fail(advise(fault.Unsupported("%s in config.json, a setting for the model's custom code "+
+			"(auto_map), which architecture %s of llama.cpp does not implement", names, v.family.gguf),
 			"remove auto_map from config.json if the model does not need its code"))
 	default:
-		v.lost = append(v.lost, fmt.Sprintf("config.json has %s, which architecture %s does not know and which is left out: if that changes what the model computes, the file will be of another model", names, v.json.ModelType))
+		v.lost = append(v.lost, fmt.Sprintf("config.json has %s, which architecture %s does not know and which is left out: if "+
+			"that changes what the model computes, the file will behave differently from the original", names, v.json.ModelType))
 	}
 }

@@ -45,9 +45,9 @@ func (e Experts) Check(n int) error {
 	case e.Count == 0:
 		return fault.Unsupported("the model has no experts")
 	case n > e.Count:
-		return fmt.Errorf("%d experts, but the model has %d in a block", n, e.Count)
+		return fmt.Errorf("%d experts, but the model has %d per layer", n, e.Count)
 	case n < e.Least() && e.Groups == 1:
-		return fmt.Errorf("%d experts, but a token passes %d of them in a block: keep at least as many", n, e.Used)
+		return fmt.Errorf("%d experts, but each token is routed to %d per layer: keep at least as many", n, e.Used)
 	case n < e.Least(), n%e.Groups != 0:
 		return fmt.Errorf("%d experts, but they are in %d groups of the same size: keep a multiple of %d, at least %d", n, e.Groups, e.Groups, e.Least())
 	}

@@ -16,7 +16,7 @@ func TestExpertsCheck(t *testing.T) {
 		n    int
 		want string
 	}{
-		{plain, 128, ""}, {plain, 96, ""}, {plain, 8, ""}, {plain, 129, "has 128"}, {plain, 7, "passes 8"}, {plain, 0, "passes 8"},
+		{plain, 128, ""}, {plain, 96, ""}, {plain, 8, ""}, {plain, 129, "has 128"}, {plain, 7, "routed to 8"}, {plain, 0, "routed to 8"},
 		{grouped, 192, ""}, {grouped, 16, ""}, {grouped, 100, "a multiple of 8, at least 16"}, {grouped, 8, "a multiple of 8, at least 16"},
 		{Experts{Count: 64, Used: 12, Groups: 4, GroupsUsed: 2}, 20, "a multiple of 4, at least 24"},
 		{Experts{}, 4, "has no experts"},

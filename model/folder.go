@@ -43,7 +43,7 @@ func (c *Checkpoint) readFolder(listed bool) (_ *Checkpoint, err error) {
 	}
 	f, err := take("config.json")
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("model: %s: %w", ref, advised{fault.Malformed("the folder has no config.json%s", whatFolder(open, glob, ref))})
+		return nil, fmt.Errorf("model: %s: %w", ref, advised{fault.Malformed("the directory has no config.json%s", whatFolder(open, glob, ref))})
 	}
 	if err != nil {
 		return nil, fmt.Errorf("model: %w", err)
@@ -64,7 +64,7 @@ func (c *Checkpoint) readFolder(listed bool) (_ *Checkpoint, err error) {
 		return nil, fmt.Errorf("model: %s: %w", f.name, err)
 	}
 	if c.config.Listed() && !listed {
-		return nil, fmt.Errorf("model: %s: %w", ref, advised{fault.Unsupported("architecture %q is known only as the list of its matrices; %s", j.ModelType, whoTakesListed)})
+		return nil, fmt.Errorf("model: %s: %w", ref, advised{fault.Unsupported("architecture %q is not supported by the built-in engine; %s", j.ModelType, whoTakesListed)})
 	}
 	if err := c.takeWeights(take, ref); err != nil {
 		return nil, err

@@ -42,7 +42,7 @@ func (c *Checkpoint) unwrap() error {
 		case strings.HasPrefix(t.Name, "v_head."):
 			valueHead = true
 		case twice && !t.identical(other) && !t.equal(other):
-			return fault.Malformed("tensor %s is there twice, with and without a prefix, and with other weights", t.Name)
+			return fault.Malformed("tensor %s occurs twice, with and without a prefix, and with different weights", t.Name)
 		default:
 			tensors[t.Name] = t
 		}

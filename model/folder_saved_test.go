@@ -165,7 +165,7 @@ func TestRefusedFolders(t *testing.T) {
 		{tensors(renaming("v_proj.weight", "v_proj.qweight")), "GPTQ or AWQ", "quantized from"},
 		{tensors(with(v+".weight", "U8", 4, 1)), "is of type U8", "quantized from"},
 		{tensors(with(v+".weight", "F32", 0)), "has shape [0]", "FSDP"},
-		{tensors(with("_orig_mod.model.norm.weight", "F32", 1)), "is there twice", "save it again"},
+		{tensors(with("_orig_mod.model.norm.weight", "F32", 1)), "occurs twice", "save it again"},
 		{tensors(renaming("lm_head.", "v_head.")), "lm_head.weight is missing", "tie_word_embeddings"},
 		{config(`"num_hidden_layers":1`), "num_hidden_layers is 1, the file has 3 layers", "set it to 3"},
 		{config(`"num_hidden_layers":4`), "num_hidden_layers is 4, the file has 3 layers", "set it to 3"},
@@ -173,9 +173,9 @@ func TestRefusedFolders(t *testing.T) {
 		{config(`"intermediate_size":7`), "gate_proj.weight has shape", "config.json describes another model"},
 		{config(`"model_type":"olmo"`), `architecture "olmo"`, "python convert_hf_to_gguf.py "},
 		{config(`"architectures":["LlamaEagle"]`), `class "LlamaEagle"`, "AutoModelForCausalLM"},
-		{link("model.safetensors"), "model.safetensors is a link to nothing", "cp -rL"},
-		{link("config.json"), "config.json is a link to nothing", "cp -rL"},
-		{link("chat_template.jinja"), "chat_template.jinja is a link to nothing", "cp -rL"},
+		{link("model.safetensors"), "model.safetensors is a broken symbolic link", "cp -rL"},
+		{link("config.json"), "config.json is a broken symbolic link", "cp -rL"},
+		{link("chat_template.jinja"), "chat_template.jinja is a broken symbolic link", "cp -rL"},
 		{func(dir string) { writeFile(t, dir, "tokenizer.json", []byte("{")) }, "tokenizer.json", "intact tokenizer files"},
 	} {
 		dir := folderOf(t, modeltest.Families()["llama"])
@@ -211,7 +211,7 @@ func TestRefusedFiles(t *testing.T) {
 		{"m.gguf-split-b", second, "pieces", "cat m.gguf-split-* > m.gguf"},
 		{"short.gguf", first, "truncated", "download the file again"},
 		{"no-merges.gguf", g.Bytes(), "there is no tokenizer.ggml.merges", "convert the model again"},
-		{"model.safetensors", safetensorsFile("{}", nil), "but safetensors", "give the folder, ."},
+		{"model.safetensors", safetensorsFile("{}", nil), "but safetensors", "give the directory, ."},
 		{"pytorch_model.bin", []byte("PK\x03\x04"), "PyTorch", "save_pretrained"},
 		{"page.gguf", []byte("<!DOCTYPE html>"), "a web page", "hf:owner/name"},
 	} {

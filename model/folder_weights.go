@@ -136,10 +136,10 @@ func (c *Checkpoint) takeShards(take source, shards map[string][]string) error {
 func (c *Checkpoint) takeParts(take source, ref string) error {
 	names := c.glob(safetensors.ShardFiles)
 	if len(names) == 0 {
-		return fmt.Errorf("model: %s: %w", ref, advised{fault.Malformed("the folder has neither model.safetensors nor model.safetensors.index.json%s", whatWeights(c.glob))})
+		return fmt.Errorf("model: %s: %w", ref, advised{fault.Malformed("the directory has neither model.safetensors nor model.safetensors.index.json%s", whatWeights(c.glob))})
 	}
 	if safetensors.CompleteShards(names) == nil {
-		err := fault.Malformed("%s is missing, and the shards like %s are not one complete set (the folder has %d)", indexFile, names[0], len(names))
+		err := fault.Malformed("%s is missing, and the shards like %s are not one complete set (the directory has %d)", indexFile, names[0], len(names))
 		return fmt.Errorf("model: %s: %w", ref, advise(err, "download the missing files too"))
 	}
 	for _, name := range names {
@@ -174,7 +174,7 @@ func (c *Checkpoint) addSafetensors(f *file) error {
 	for _, t := range tensors {
 		other, twice := c.tensors[t.Name]
 		if twice && !t.identical(other) {
-			return fmt.Errorf("model: %s: %w", f.name, fault.Malformed("tensor %s is in another file of the model too, with other weights", t.Name))
+			return fmt.Errorf("model: %s: %w", f.name, fault.Malformed("tensor %s is in another file of the model too, with different weights", t.Name))
 		}
 		c.tensors[t.Name] = t
 	}

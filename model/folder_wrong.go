@@ -36,7 +36,7 @@ func whatFolder(open source, glob func(pattern string) []string, ref string) str
 	if len(glob("params.json")) > 0 {
 		return ", but params.json, as Meta and Mistral publish models: give the version for transformers, or a GGUF file"
 	}
-	return ": give the folder that save_pretrained of transformers wrote, or a .gguf file"
+	return ": give the directory that save_pretrained of transformers wrote, or a .gguf file"
 }
 
 // whatWeights says which weights a folder has instead of safetensors, and what to do, for the end
@@ -78,7 +78,8 @@ func misshapenIn(t Tensor, want []int, embedding bool) error {
 	err := misshapen(t, want)
 	switch {
 	case len(t.Shape) < len(want) || slices.Contains(t.Shape, 0):
-		return advise(err, "it seems to be one process's share in a training with FSDP or DeepSpeed: gather the whole weights first (accelerate merge-weights, or zero_to_fp32.py)")
+		return advise(err, "it seems to be one process's shard from training with FSDP or DeepSpeed: "+
+			"gather the whole weights first (accelerate merge-weights, or zero_to_fp32.py)")
 	case embedding && len(t.Shape) == 2 && t.Shape[1] == want[1]:
 		return advise(err, "if tokens were added or removed, set vocab_size to %d in config.json", t.Shape[0])
 	}

@@ -12,13 +12,13 @@ import (
 func TestWrongFolder(t *testing.T) {
 	const pointerText = pointer + "v1\noid sha256:1234\nsize 5\n"
 	for want, files := range map[string]map[string]string{
-		"it is an adapter of o/n; merge":           {"adapter_config.json": `{"base_model_name_or_path":"o/n"}`, "adapter_model.safetensors": "x"},
-		"/a.gguf, the first of 2":                  {"a.gguf": "x", "b.gguf": "x"},
-		"the model is in":                          {"snapshots/0123abc/config.json": "{}"},
-		"/checkpoint-9":                            {"checkpoint-9/config.json": "{}"},
-		"but pytorch_model.bin, which is not read": {"config.json": "{" + llamaJSON + "}", "pytorch_model.bin": "x"},
-		"config.json: a pointer of Git LFS":        {"config.json": pointerText},
-		"model.safetensors: a pointer of Git LFS":  {"config.json": "{" + llamaJSON + "}", "model.safetensors": pointerText},
+		"it is an adapter of o/n; merge":                        {"adapter_config.json": `{"base_model_name_or_path":"o/n"}`, "adapter_model.safetensors": "x"},
+		"/a.gguf, the first of 2":                               {"a.gguf": "x", "b.gguf": "x"},
+		"the model is in":                                       {"snapshots/0123abc/config.json": "{}"},
+		"/checkpoint-9":                                         {"checkpoint-9/config.json": "{}"},
+		"but pytorch_model.bin, which is not read":              {"config.json": "{" + llamaJSON + "}", "pytorch_model.bin": "x"},
+		"config.json: the file is only a Git LFS pointer":       {"config.json": pointerText},
+		"model.safetensors: the file is only a Git LFS pointer": {"config.json": "{" + llamaJSON + "}", "model.safetensors": pointerText},
 	} {
 		dir := t.TempDir()
 		for name, text := range files {

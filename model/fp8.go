@@ -57,7 +57,7 @@ func (c *Checkpoint) decompressFP8(block []int) error {
 		}
 		n := len(t.Shape)
 		if !ok || !scales.kind.Known() || n < 2 || elements(t.Shape) == 0 {
-			return fault.Malformed("tensor %s is in FP8, but it is no matrix, or %s_scale_inv is missing or not F32, F16 or BF16", name, name)
+			return fault.Malformed("tensor %s is in FP8, but it is not a matrix, or %s_scale_inv is missing or not F32, F16 or BF16", name, name)
 		}
 		w := &blockScaled{rows: t.Shape[n-2], cols: t.Cols(), height: t.Shape[n-2], width: t.Cols(), codes: t.data, scales: scales}
 		matrices := t.Rows() / w.rows

@@ -112,7 +112,7 @@ func (m *ggufMeta) windowEvery(layers, def int) int {
 	}
 	every, ok := regular(len(list), func(i int) bool { return list[i] == 0 })
 	if !ok {
-		m.keep(fault.Unsupported("%s of no regular distance", m.prefix+key))
+		m.keep(fault.Unsupported("%s with an irregular pattern", m.prefix+key))
 	}
 	return every
 }
@@ -209,7 +209,7 @@ func parseGemma3(data []byte) (Config, error) {
 		var ok bool
 		c.WindowEvery, ok = regular(len(j.LayerTypes), func(i int) bool { return j.LayerTypes[i] == "full_attention" })
 		if !ok || len(j.LayerTypes) != c.Layers || slices.ContainsFunc(j.LayerTypes, odd) {
-			return Config{}, fault.Unsupported("layer_types of no regular distance")
+			return Config{}, fault.Unsupported("layer_types with an irregular pattern")
 		}
 	}
 	return c, c.check()

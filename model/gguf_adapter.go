@@ -102,7 +102,7 @@ func (c *Checkpoint) factors(g *gguf.File) ([]Factors, error) {
 func (c *Checkpoint) pair(name string, p [2]Tensor) (Factors, error) {
 	a, b := p[0], p[1]
 	if a.Name == "" || b.Name == "" {
-		return Factors{}, fault.Malformed("tensor %s has one factor of two", name)
+		return Factors{}, fault.Malformed("tensor %s has only one of its two LoRA factors", name)
 	}
 	module := strings.TrimSuffix(c.config.fromGGML(name), ".weight")
 	base, ok := c.tensors[module+".weight"]

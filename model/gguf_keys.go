@@ -37,7 +37,7 @@ func (m *ggufMeta) checkKeys() error {
 		// Such keys describe a rotation of inputs, of which one kind is known.
 		rotated := strings.HasPrefix(entry.Key, "prism.") && !slices.Contains(knownRotationKeys, strings.TrimPrefix(entry.Key, RotationKeys))
 		if rotated || own && !m.read[key] && !idle(key) && !m.off(key) {
-			return fault.Unsupported("metadata key %s, with which the model computes something else", entry.Key)
+			return fault.Unsupported("metadata key %s, which changes what the model computes", entry.Key)
 		}
 	}
 	return nil

@@ -57,7 +57,7 @@ func (c *Checkpoint) joinParts(f *file) (*gguf.File, error) {
 	}
 	prefix, _, n, ok := gguf.ParsePartName(f.name)
 	if !ok || n != count {
-		return nil, advise(fault.Malformed("the file is part %d of a model in %d", part+1, count), "name it NAME%s, and the others likewise", gguf.PartName("", part, count))
+		return nil, advise(fault.Malformed("the file is part %d of a model in %d parts", part+1, count), "name it NAME%s, and the others likewise", gguf.PartName("", part, count))
 	}
 	for i := range count {
 		if i == part {
@@ -67,7 +67,7 @@ func (c *Checkpoint) joinParts(f *file) (*gguf.File, error) {
 		name := gguf.PartName(prefix, i, count)
 		other, err := mapFile(name)
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, advise(fault.Malformed("part %s of the model is missing", filepath.Base(name)), "download it into the same folder")
+			return nil, advise(fault.Malformed("part %s of the model is missing", filepath.Base(name)), "download it into the same directory")
 		}
 		if err != nil {
 			return nil, err

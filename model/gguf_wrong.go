@@ -33,20 +33,20 @@ func whatFile(f *file, err error) error {
 	begins := func(prefixes ...string) bool {
 		return slices.ContainsFunc(prefixes, func(prefix string) bool { return bytes.HasPrefix(f.data, []byte(prefix)) })
 	}
-	other := func(what string) error { return fault.Malformed("not a model file in GGUF, but %s", what) }
+	other := func(what string) error { return fault.Malformed("not a GGUF model file, but %s", what) }
 	switch folder := quoted(filepath.Dir(f.name)); {
 	case begins("GGUF"):
 		return adviseGGUF(err)
 	case len(f.data) > 8 && f.data[7] == 0 && f.data[8] == '{':
-		return advise(other("safetensors"), "give the folder, %s", folder)
+		return advise(other("safetensors"), "give the directory, %s", folder)
 	case begins("{"):
-		return advise(other("JSON"), "if it belongs to a model, give the folder, %s", folder)
+		return advise(other("JSON"), "if it belongs to a model, give the directory, %s", folder)
 	case begins("PK\x03\x04", "\x80\x02"):
-		return advise(other("an archive or a checkpoint of PyTorch"), "unpack it, or save the model as safetensors (save_pretrained of transformers), and give the folder")
+		return advise(other("an archive or a checkpoint of PyTorch"), "unpack it, or save the model as safetensors (save_pretrained of transformers), and give the directory")
 	case begins("lmgg", "fmgg", "tjgg"):
-		return advise(other("GGML, the format before it"), "convert the model again (%s)", convertCommand("FOLDER"))
+		return advise(other("GGML, the format that GGUF replaced"), "convert the model again (%s)", convertCommand("FOLDER"))
 	case begins("<!DOCTYPE", "<!doctype", "<html"):
 		return advise(other("a web page"), "download the file itself, or give hf:owner/name/file.gguf")
 	}
-	return advise(fault.Malformed("not a model file: it does not start with GGUF"), "give a .gguf file or a Hugging Face folder")
+	return advise(fault.Malformed("not a model file: it does not start with GGUF"), "give a .gguf file or a Hugging Face checkpoint")
 }

@@ -73,7 +73,7 @@ func parseGPT2(data []byte) (Config, error) {
 	case !slices.Contains([]string{"gelu_new", "gelu_pytorch_tanh"}, activation):
 		return Config{}, fault.Unsupported("activation_function %q (want gelu_new)", activation)
 	case !or(j.Scale, true) || j.ScaleLayer:
-		return Config{}, fault.Unsupported("attention with another scale than the width of its heads")
+		return Config{}, fault.Unsupported("an attention scale that does not follow from the head dimension")
 	case j.Cross:
 		return Config{}, fault.Unsupported("add_cross_attention")
 	case j.Heads < 1 || j.Hidden%j.Heads != 0:

@@ -21,7 +21,7 @@ var llama = family{
 	},
 	write: func(c Config, o *ordered.Object) error {
 		if c.QKVBias != c.OutBias {
-			return errors.New("attention with a bias on some of its projections: no class of transformers with the rest of architecture llama has that")
+			return errors.New("attention with a bias on only some of its projections: no Llama-like class of transformers supports that")
 		}
 		o.Set("attention_bias", c.QKVBias)
 		o.Set("mlp_bias", false)

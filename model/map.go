@@ -30,7 +30,7 @@ func brokenLink(path string, err error) error {
 	if err != nil {
 		return nil
 	}
-	return advise(fault.Malformed("%s is a link to nothing (%s)", path, target), "copy the model again with the files behind its links (cp -rL), or download it again")
+	return advise(fault.Malformed("%s is a broken symbolic link (%s)", path, target), "copy the model again with the files behind its links (cp -rL), or download it again")
 }
 
 // mapFile maps a regular file of at least one byte. Its errors name the file.
@@ -62,7 +62,7 @@ func mapFile(path string) (*file, error) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	if bytes.HasPrefix(data, []byte(pointer)) {
-		return nil, errors.Join(fmt.Errorf("%s: %w", path, advise(fault.Malformed("a pointer of Git LFS stands for the file"), "run git lfs pull in its folder")), free())
+		return nil, errors.Join(fmt.Errorf("%s: %w", path, advise(fault.Malformed("the file is only a Git LFS pointer"), "run git lfs pull in its directory")), free())
 	}
 	abs, err := filepath.Abs(path)
 	if err != nil {

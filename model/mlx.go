@@ -68,11 +68,11 @@ func (c *Checkpoint) MLX() (out MLXFolder, err error) {
 	case c.converted != nil:
 		f, ok = mlxFamilies[c.converted.family.names[0]]
 	case c.config.Listed():
-		return out, advise(fault.Unsupported("a folder for MLX cannot be made of a GGUF file of architecture %s", c.config.Arch),
-			"give the Hugging Face folder, if its model_type is one of %s", strings.Join(slices.Sorted(maps.Keys(mlxFamilies)), ", "))
+		return out, advise(fault.Unsupported("an MLX model cannot be made from a GGUF file of architecture %s", c.config.Arch),
+			"give the Hugging Face checkpoint, if its model_type is one of %s", strings.Join(slices.Sorted(maps.Keys(mlxFamilies)), ", "))
 	}
 	if !ok || !c.config.Listed() && (c.config.Widths != nil || slices.Contains(c.config.Absent, true)) {
-		return out, fault.Unsupported("mlx-lm has no model like this one of architecture %s: its blocks all have the same parts and widths", c.config.Arch)
+		return out, fault.Unsupported("mlx-lm cannot load this model of architecture %s: it needs the same parts and widths in every layer", c.config.Arch)
 	}
 	if out.Settings, err = c.mlxSettings(f); err != nil {
 		return out, err

@@ -17,8 +17,8 @@ import (
 var mlxModes = []string{"affine", "mxfp4", "nvfp4", "mxfp8"}
 
 // dequantizeMLX is the way forward from MLX weights that are in none of these modes.
-const dequantizeMLX = "use the model that it was made from or, if mlx-lm loads this one, dequantize it " +
-	"(mlx_lm.convert --hf-path FOLDER --dequantize --mlx-path unpacked)"
+const dequantizeMLX = "use the model that it was made from or, if mlx-lm loads this one, " +
+	"dequantize it (mlx_lm.convert --hf-path DIRECTORY --dequantize --mlx-path unpacked)"
 
 // unpackMLX replaces x.weight, x.scales and x.biases by one tensor wherever MLX has quantized a
 // module, and reports whether there is any. Bits, group size and mode follow from the shapes and

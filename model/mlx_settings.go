@@ -60,7 +60,7 @@ func notInMLX(c *Checkpoint, has bool, what string) error {
 	if !has {
 		return nil
 	}
-	return fault.Unsupported("%s, which mlx-lm does not compute in architecture %s", what, c.config.Arch)
+	return fault.Unsupported("%s, which mlx-lm does not implement in architecture %s", what, c.config.Arch)
 }
 
 func mlxQwen(c *Checkpoint, _ *ordered.Object) error {
@@ -78,7 +78,7 @@ func mlxGemma3(c *Checkpoint, o *ordered.Object) error {
 
 func mlxGPT2(c *Checkpoint, o *ordered.Object) error {
 	o.Set("n_ctx", c.config.MaxPositions)
-	return errors.Join(notInMLX(c, c.config.FFN != 4*c.config.Hidden, "n_inner"), notInMLX(c, !c.config.TieEmbeddings, "a head of its own"))
+	return errors.Join(notInMLX(c, c.config.FFN != 4*c.config.Hidden, "n_inner"), notInMLX(c, !c.config.TieEmbeddings, "an untied output head"))
 }
 
 // spell sets members of config.json to the values of keys of the GGUF file, where it has them. The
@@ -164,7 +164,7 @@ func mlxQwen35(c *Checkpoint, o *ordered.Object) error {
 	interval, ok := regular(v.Layers, func(b int) bool { return !recurrent[b] })
 	o.Set("full_attention_interval", interval)
 	*o = nestText(*o, v.family.names[0])
-	return notInMLX(c, !ok || interval > v.Layers, "layer_types without full attention at a regular distance")
+	return notInMLX(c, !ok || interval > v.Layers, "layer_types without full attention at regular intervals")
 }
 
 // nestText moves the settings of a text model into text_config, as a multimodal checkpoint has them.
@@ -205,5 +205,5 @@ func mlxGemma4(c *Checkpoint, o *ordered.Object) error {
 	if differ {
 		o.Set("num_global_key_value_heads", heads[v.Layers-1])
 	}
-	return notInMLX(c, differ && string(o.Get("attention_k_eq_v")) != "true", "other key-value heads in layers with full attention")
+	return notInMLX(c, differ && string(o.Get("attention_k_eq_v")) != "true", "a different number of key-value heads in layers with full attention")
 }

@@ -82,7 +82,7 @@ type Part struct {
 // Part returns the part of a module that belongs to some portions of its sub-block, in the given order.
 func (c *Checkpoint) Part(module string, portions []int) (Part, error) {
 	if !c.config.Narrows() {
-		return Part{}, fault.Unsupported("heads and channels of architecture %s cannot be taken one by one", c.config.Arch)
+		return Part{}, fault.Unsupported("heads and channels of architecture %s cannot be pruned individually", c.config.Arch)
 	}
 	w, err := Dense(c, module)
 	if err != nil {

@@ -70,7 +70,7 @@ func describeQwen35(v *converter, ffn func(scope)) {
 		for heads = 0; v.has(fmt.Sprintf("mtp.layers.%d.input_layernorm.weight", heads)); heads++ {
 		}
 	}
-	v.refuseIf(heads > 1, "%d heads for multi-token prediction", heads)
+	v.refuseIf(heads > 1, "%d MTP heads", heads)
 	recurrent := make([]bool, v.Layers+heads)
 	for b := range recurrent {
 		s := v.block(b)
@@ -128,7 +128,7 @@ func readDeltaNet(v *converter) deltaNetJSON {
 		v.within("linear_num_key_heads", n.KeyHeads, 1, most), v.within("linear_num_value_heads", n.ValueHeads, 1, most),
 	}
 	if n.ValueHeads%n.KeyHeads != 0 {
-		v.fail(fault.Malformed("linear_num_value_heads is %d, no multiple of linear_num_key_heads, %d", n.ValueHeads, n.KeyHeads))
+		v.fail(fault.Malformed("linear_num_value_heads is %d, not a multiple of linear_num_key_heads, %d", n.ValueHeads, n.KeyHeads))
 	}
 	v.refuseIf(n.KeyDim != n.ValueDim, "keys and values of different widths in the delta net")
 	v.set("ssm.conv_kernel", n.Kernel)

@@ -55,7 +55,7 @@ func (j *configJSON) rope(c *Config) error {
 		return nil
 	}
 	if p := j.RopeParameters; r != p && p != nil && p.Theta != nil && r.Theta == nil && j.RopeTheta == nil && *p.Theta != c.RopeTheta {
-		return advise(fault.Malformed("rope_scaling stands beside rope_parameters, whose rope_theta %v transformers then ignores", *p.Theta), "move the members of rope_scaling into rope_parameters")
+		return advise(fault.Malformed("rope_scaling is set together with rope_parameters, whose rope_theta %v transformers then ignores", *p.Theta), "move the members of rope_scaling into rope_parameters")
 	}
 	c.RopeTheta = or(r.Theta, c.RopeTheta)
 	positions := or(j.OriginalMax, or(r.Positions, 0))

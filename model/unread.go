@@ -52,7 +52,7 @@ func (c *Checkpoint) oddTensors(odd []string) error {
 	if len(odd) > 1 {
 		more = " and others"
 	}
-	return fault.Unsupported("tensor %s%s: architecture %s has no such part here, and without it the model would be another", slices.Min(odd), more, c.config.Arch)
+	return fault.Unsupported("tensor %s%s: paretopress does not implement this part of architecture %s, and leaving it out would change the model", slices.Min(odd), more, c.config.Arch)
 }
 
 // placeholder reports whether a tensor belongs to a sub-block that the model lacks, for which

@@ -7,7 +7,7 @@ import (
 )
 
 // mergeFirst is the way on from a model whose adapter is not part of its weights.
-const mergeFirst = "merge the two first (merge_and_unload of peft, then save_pretrained) and give the folder of the result"
+const mergeFirst = "merge the two first (merge_and_unload of peft, then save_pretrained) and give the directory of the result"
 
 // Warnings returns what the files of a folder hold and the checkpoint leaves out although it may
 // matter, such as an adapter. Each is one line without a path, and names the way on.

@@ -49,7 +49,7 @@ func NewPattern(m Method, keep, of int) (Spec, error) {
 		return Spec{}, err
 	}
 	if !slices.Contains([]int{2, 4, 8, 16, 32}, of) || keep < 1 || keep >= of {
-		return Spec{}, fmt.Errorf("prune: pattern %d:%d; want some of every 2, 4, 8, 16 or 32, such as 2:4", keep, of)
+		return Spec{}, fmt.Errorf("prune: pattern %d:%d; want N:M with N below M and an M of 2, 4, 8, 16 or 32, such as 2:4", keep, of)
 	}
 	return Spec{method: m, millionths: million / of * (of - keep), keep: keep, of: of}, nil
 }

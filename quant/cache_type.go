@@ -49,13 +49,14 @@ func ParseCacheType(name string) (CacheType, error) {
 	case ggml >= 0:
 		t.ggml = GGMLCacheTypes[ggml]
 	default:
-		return t, fmt.Errorf("quant: no cache of type %q: want one of llama.cpp's (f16, q8_0, q5_1, q5_0, q4_1, q4_0, iq4_nl), vLLM's fp8, or block floating point (bfp4)", name)
+		return t, fmt.Errorf("quant: no KV cache of type %q: want one of llama.cpp's (f16, q8_0, "+
+			"q5_1, q5_0, q4_1, q4_0, iq4_nl), vLLM's fp8, or block floating point (bfp4)", name)
 	}
 	if t.channels == t.usual() {
 		t.channels = ""
 	}
 	if t.channels != "" && t.Block() == 1 {
-		return t, fmt.Errorf("quant: a cache of type %q: only types of blocks depend on the order of channels", name)
+		return t, fmt.Errorf("quant: a KV cache of type %q: only block types depend on the order of channels", name)
 	}
 	return t, nil
 }
@@ -127,10 +128,10 @@ func (t CacheType) Values(n int, peaks []float32) (Cache, error) {
 func (t CacheType) cache(head, mixed int, peaks []float32) (Cache, error) {
 	c := Cache{Type: t}
 	if head%t.Block() != 0 {
-		return c, fmt.Errorf("quant: heads of %d numbers are not whole blocks of %v", head, t)
+		return c, fmt.Errorf("quant: the head dimension %d is not a multiple of the block size of %v", head, t)
 	}
 	if t.Calibrated() && len(peaks) == 0 {
-		return c, fmt.Errorf("quant: a cache of type %v needs calibration", t)
+		return c, fmt.Errorf("quant: a KV cache of type %v needs calibration", t)
 	}
 	how := cmp.Or(t.channels, t.usual())
 	switch {

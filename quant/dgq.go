@@ -30,7 +30,7 @@ type DGQ struct{ layout packed.Layout }
 func ParseDGQ(level string) (DGQ, error) {
 	layout, err := parseLayout("dgq", level)
 	if err == nil && layout.Bits == 8 {
-		err = fmt.Errorf("quant: level %q: integers of 8 bits have no multiples of 8 bits; want at most 7", level)
+		err = fmt.Errorf("quant: level %q: multiples of 8-bit integers do not fit in 8 bits; want at most 7", level)
 	}
 	return DGQ{layout}, err
 }

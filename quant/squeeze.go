@@ -42,7 +42,7 @@ func ParseSqueeze(level string) (Squeeze, error) {
 	share, _ := strconv.ParseFloat(percent, 64)
 	s.outliers = int(math.Round(100 * min(max(share, 0), 100)))
 	if s.bits < 2 || s.bits > 6 || s.outliers > 1000 || s.String() != level {
-		return Squeeze{}, fmt.Errorf("quant: level %q: want 2 to 6 bits and perhaps up to 10 %% of outliers, as in squeeze-3b or squeeze-4b-s0.45", level)
+		return Squeeze{}, fmt.Errorf("quant: level %q: want 2 to 6 bits and optionally up to 10 %% of outliers, as in squeeze-3b or squeeze-4b-s0.45", level)
 	}
 	return s, nil
 }

@@ -14,7 +14,7 @@ func (s *Space) dropGoals(t Target) ([]goal, error) {
 	all := int(math.Floor(float64(t.Value*float64(len(s.Units))) + 1e-6))
 	if all == 0 && t.Value > 0 {
 		one := math.Ceil(1e4/float64(len(s.Units))) / 1e4
-		return nil, fmt.Errorf("search: target %s: %w: it takes none of the %d sub-blocks, drop=%g takes one", t, ErrUnreachable, len(s.Units), one)
+		return nil, fmt.Errorf("search: target %s: %w: it drops none of the %d sub-blocks; drop=%g drops one", t, ErrUnreachable, len(s.Units), one)
 	}
 	var goals []goal
 	var unfit error
@@ -64,7 +64,7 @@ func (s *Space) dropCounts(t Target, counts []int) (goal, error) {
 		aim := -float64(counts[i])
 		low, high := s.span(g.m, units)
 		if aim < low || aim > high {
-			return goal{}, fmt.Errorf("search: target %s: %w: it takes %d of the %d sub-blocks of group %s, of which %g to %g can go",
+			return goal{}, fmt.Errorf("search: target %s: %w: it drops %d of the %d sub-blocks of group %s, of which %g to %g can be dropped",
 				t, ErrUnreachable, counts[i], len(units), s.Units[units[0]].Group, 0-high, 0-low)
 		}
 		s.share(g.m, units, aim, g.ideal)

@@ -64,7 +64,7 @@ func restoreOwn(space *Space, table *Table, state []byte) (Optimizer, error) {
 	}
 	m, ok := own[s.Method]
 	if !ok {
-		return nil, fmt.Errorf("search: method %s belongs to another program, which alone can go on with it", s.Method)
+		return nil, fmt.Errorf("search: method %s belongs to another program, and only that program can continue the search", s.Method)
 	}
 	o, err := m.Restore(space, table, s.State)
 	return ownOptimizer{o, s.Method}, err

@@ -234,7 +234,7 @@ func (g *guided) pace(p Pace, costs [][]float64, asked int) error {
 		}
 		switch slow := p.Limit > 0 && sumOf(p.Times, r.Parent) > p.Limit; {
 		case slow && needed:
-			return fmt.Errorf("search: target %s: %w in %d ns a token", t, ErrUnreachable, p.Limit)
+			return fmt.Errorf("search: target %s: %w in %d ns per token", t, ErrUnreachable, p.Limit)
 		case needed || !slow && !slices.ContainsFunc(rungs, func(o guidedRung) bool { return o.Parent.Equal(r.Parent) }):
 			rungs = append(rungs, r)
 		}
@@ -255,7 +255,7 @@ func (g *guided) pace(p Pace, costs [][]float64, asked int) error {
 		}
 	}
 	if len(rungs) == 0 {
-		return fmt.Errorf("search: the front: %w in %d ns a token", ErrUnreachable, p.Limit)
+		return fmt.Errorf("search: the front: %w in %d ns per token", ErrUnreachable, p.Limit)
 	}
 	g.Rungs = rungs
 	return g.prepare()

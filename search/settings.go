@@ -91,11 +91,13 @@ func (p Plan) String() string {
 	s := p.Schedule
 	switch {
 	case p.Fixed && s == nil:
-		return fmt.Sprintf("a variant of %s that begins with the mixes that prices pick: a population of %d, each measured once", p.Method, p.Population)
+		return fmt.Sprintf("a variant of %s that begins with the configurations of lowest estimated KL cost: a population of %d, each measured once", p.Method, p.Population)
 	case p.Fixed:
-		return fmt.Sprintf("a variant of EvoPress that begins with the mixes that prices pick: %d offspring of up to %d mutations, each measured once", s.Offspring, s.Flips)
+		return fmt.Sprintf("a variant of EvoPress that begins with the configurations of lowest "+
+			"estimated KL cost: %d offspring of up to %d mutations, each measured once", s.Offspring, s.Flips)
 	case s == nil:
-		return fmt.Sprintf("a variant of %s that begins with the mixes that prices pick: a population of %d, each scored on %d tokens", p.Method, p.Population, p.Windows*p.SeqLen)
+		return fmt.Sprintf("a variant of %s that begins with the configurations of lowest "+
+			"estimated KL cost: a population of %d, each scored on %d tokens", p.Method, p.Population, p.Windows*p.SeqLen)
 	}
 	text := "EvoPress's algorithm"
 	if !p.Published {

@@ -304,7 +304,7 @@ func (s *Space) goal(t Target) (goal, error) {
 		c := s.fill(g, func(units []int) []int { return units })
 		if removed := s.Cost(c); float64(removed) > slack-aim { // no levels remove just as many
 			if removed = s.removable(int64(slack - aim)); removed == 0 {
-				return goal{}, fmt.Errorf("search: target %s: %w: the levels of every single unit remove more", t, ErrUnreachable)
+				return goal{}, fmt.Errorf("search: target %s: %w: even the smallest step in a single unit removes more than that", t, ErrUnreachable)
 			}
 			g.sets[0].aim, g.sets[0].limit = -removed, -removed
 		}

@@ -169,8 +169,8 @@ func TestDeployableRefused(t *testing.T) {
 	}
 	defer func() { _ = ck.Close() }()
 	for types, want := range map[string]string{"gguf q9_9": `no type "q9_9"`, "gguf q4_K": "rows of a multiple of 256", "vllm q4_K": "no form for gptq-q4_K",
-		"vllm 4b-g16": "groups of 16", "vllm 8b-g32": "8 bits with zeros", "vllm 5b-g32": "takes 4 and 8 bits", "transformers 4b-g5": "divide a row", "transformers gall": "want one like",
-		"vllm nf4": "--runtime transformers", "transformers 4b-g32,nf4": "one folder cannot hold nf4"} {
+		"vllm 4b-g16": "groups of 16", "vllm 8b-g32": "8 bits with zero points", "vllm 5b-g32": "takes 4 and 8 bits", "transformers 4b-g5": "divide a row", "transformers gall": "want one like",
+		"vllm nf4": "--runtime transformers", "transformers 4b-g32,nf4": "one checkpoint cannot hold nf4"} {
 		j := jobs.Run{Model: jobs.Builtin}
 		deployable(&j)
 		runtime, types, _ := strings.Cut(types, " ")
@@ -236,7 +236,7 @@ func TestSmoothNeedsFusedModules(t *testing.T) {
 	job.Types = []string{"dense", "smooth-int8+a8"}
 	job.Deployable = jobs.DeployableTransformers
 	job.SetDefaults()
-	if _, _, err := Of(ck, job); err == nil || !strings.Contains(err.Error(), "smooth-int8+a8 is for --deployable vllm") {
+	if _, _, err := Of(ck, job); err == nil || !strings.Contains(err.Error(), "smooth-int8+a8 needs --deployable vllm") {
 		t.Errorf("for transformers: %v", err)
 	}
 	job.Deployable = jobs.DeployableVLLM

@@ -34,7 +34,8 @@ func hfUnits(s *search.Space, c model.Config, job jobs.Run, sizes *export.HFSize
 		var unfit error
 		for i, l := range levels {
 			if l.Method().Name == "smooth" && job.Deployable != jobs.DeployableVLLM {
-				return fmt.Errorf("space: --types: %s is for --deployable %s, where all modules that read a norm have the same level, so that it can take over their scales", job.Types[i], jobs.DeployableVLLM)
+				return fmt.Errorf("space: --types: %s needs --deployable %s, where all modules that "+
+					"read a norm have the same level, so that the norm can absorb their scales", job.Types[i], jobs.DeployableVLLM)
 			}
 			bytes := int64(0)
 			for _, m := range fused[name] {
@@ -84,7 +85,8 @@ func CheckTypes(s *search.Space, job jobs.Run) error {
 	if len(only) == 0 {
 		return nil
 	}
-	return fmt.Errorf("--types: %d of %d matrices, such as %s, could only be dense, since the groups of the other types do not divide their rows: add one with smaller groups, or 4b-gall-sym, which has none",
+	return fmt.Errorf("--types: %d of %d matrices, such as %s, could only be dense, since the groups of the other "+
+		"types do not divide their rows: add a type with smaller groups, or 4b-gall-sym, which has none",
 		len(only), len(s.Units), only[0])
 }
 
@@ -105,7 +107,7 @@ func hfTypes(job jobs.Run) (levels []level.Level, err error) {
 		levels = append(levels, l)
 	}
 	if len(four) > 0 && len(others) > 0 {
-		return nil, fmt.Errorf("space: --types: one folder cannot hold %s, which bitsandbytes loads, and %s, which compressed-tensors loads", four[0], others[0])
+		return nil, fmt.Errorf("space: --types: one checkpoint cannot hold %s, which bitsandbytes loads, and %s, which compressed-tensors loads", four[0], others[0])
 	}
 	return levels, nil
 }
@@ -121,7 +123,7 @@ func hfLevel(method, form string) (level.Level, error) {
 	}
 	l, err := level.Parse(form)
 	if err != nil {
-		return level.Level{}, fmt.Errorf("space: --types: %w (%s or a layout such as 4b-g64; +a8 after it rounds inputs to 8 bits)", err, strings.Join(hfLevels, ", "))
+		return level.Level{}, fmt.Errorf("space: --types: %w (%s or a layout such as 4b-g64; append +a8 to quantize activations to 8 bits)", err, strings.Join(hfLevels, ", "))
 	}
 	return l, nil
 }

@@ -34,7 +34,7 @@ func ggufUnits(s *search.Space, c model.Config, job jobs.Run, sizes *export.GGUF
 			t, ok := packed.ParseGGMLType(name)
 			if !ok {
 				if preset := strings.ToUpper(name); export.IsPreset(preset) {
-					return fault.Setting("types", "%s is a preset and no type: --size %[1]s makes a file of its size", preset)
+					return fault.Setting("types", "%s is a preset rather than a quantization type: --size %[1]s makes a file of its size", preset)
 				}
 				return fault.Setting("types", "ggml has no type %q for levels; paretopress bank levels lists them, and types like 4b-g64 need another --deployable", name)
 			}

@@ -151,11 +151,12 @@ func OverflowNotes(overflows []Overflow) (notes []string) {
 		notes = append(notes, fmt.Sprintf("32 inputs of %s add up to %.0f%s: %s", largest.Unit, largest.Peak, others, text(typesOf(ruledOut))))
 	}
 	say(func(o Overflow) bool { return len(o.RuledOut) > 0 }, func(types string) string {
-		return "ruled out there are " + types + ", with which llama.cpp may overflow 16 bits and compute NaN"
+		return "the search avoids " + types + " there, with which llama.cpp may overflow 16 bits and compute NaN"
 	})
 	// Metal and cuBLAS round the inputs of a prompt to binary16, whatever the type of the weights.
 	say(func(o Overflow) bool { return o.Risky || o.Peak > maxHalf }, func(string) string {
-		return "graphics cards may overflow there even with the type that it has; if the file writes nonsense, run it on the CPU (-dev none)"
+		return "GPUs may overflow there even with the matrix's current type; " +
+			"if the model generates nonsense, run it on the CPU (-dev none)"
 	})
 	return notes
 }

@@ -14,7 +14,7 @@ import (
 // widths of an MLP, and its groups of attention.
 func widthUnits(s *search.Space, c model.Config, job jobs.Run) error {
 	if !c.Narrows() {
-		return fmt.Errorf("space: a space of widths is for models whose heads and channels can be left out one by one; those of architecture %s cannot", c.Arch)
+		return fmt.Errorf("space: the width space prunes individual heads and channels, which architecture %s does not allow", c.Arch)
 	}
 	dropUnits(s, c)
 	branches, heads := c.Branches(), 0 // a unit for each branch
@@ -25,7 +25,7 @@ func widthUnits(s *search.Space, c model.Config, job jobs.Run) error {
 	}
 	for _, n := range job.Groups {
 		if n >= heads {
-			return fmt.Errorf("space: --groups: the attention of the model has %d KV heads, %d are not fewer", heads, n)
+			return fmt.Errorf("space: --groups: the model has %d KV heads, so keeping %d removes none", heads, n)
 		}
 	}
 	for i, br := range branches {

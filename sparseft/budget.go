@@ -82,7 +82,7 @@ func prepare(targets []TargetModule, o Options) ([]*tensor, error) {
 				return nil, fmt.Errorf("sparseft: no weight of %s may be trained: its mask keeps none", t.name)
 			}
 			smallest := uint64(slices.MinFunc(out, func(a, b *tensor) int { return a.total - b.total }).total)
-			return nil, o.misfit("gives %d trainable weights, which leaves none for %s (%d x %d); every target needs one from %d on",
+			return nil, o.misfit("gives %d trainable weights, which leaves none for %s (%d x %d); at least %d are needed to give every target one",
 				budget, t.name, t.rows, t.cols, (all+smallest-1)/smallest)
 		}
 	}

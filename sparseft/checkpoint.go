@@ -141,13 +141,13 @@ func (t *Trainer) restore(data []byte) error {
 	const version = len(checkpointMagic) - 1
 	switch {
 	case len(data) < len(checkpointMagic)+sha256.Size || string(data[:version]) != checkpointMagic[:version]:
-		return fmt.Errorf("%d bytes that are none", len(data))
+		return fmt.Errorf("%d bytes that are not a checkpoint", len(data))
 	case data[version] != checkpointMagic[version]:
 		return fmt.Errorf("of version %d, want %d", data[version], checkpointMagic[version])
 	}
 	content, sum := data[:len(data)-sha256.Size], data[len(data)-sha256.Size:]
 	if have := sha256.Sum256(content); !bytes.Equal(have[:], sum) {
-		return fmt.Errorf("its SHA-256 is not the one it ends with (damaged or truncated)")
+		return fmt.Errorf("its SHA-256 does not match the stored checksum (damaged or truncated)")
 	}
 	metadata, entries, err := readEntries(content[len(checkpointMagic):])
 	if err != nil {
@@ -200,9 +200,9 @@ func checkSame(what, stored string, v any) error {
 		maps.Copy(both, old)
 		for _, name := range slices.Sorted(maps.Keys(both)) {
 			if old[name] != now[name] {
-				return fmt.Errorf("of another run: its %s is %v, here it is %v", name, old[name], now[name])
+				return fmt.Errorf("from another run: its %s is %v, here it is %v", name, old[name], now[name])
 			}
 		}
 	}
-	return fmt.Errorf("of another run: its %s are not these", what)
+	return fmt.Errorf("from another run: its %s differ", what)
 }

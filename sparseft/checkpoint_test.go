@@ -176,10 +176,10 @@ func TestRestoreErrors(t *testing.T) {
 		data    []byte
 		want    string
 	}{
-		{p.targets, other, good, "of another run: its learning_rate is 0.01, here it is 0.02"},
-		{mask.targets, o, good, "its tensors are not these"},
-		{name.targets, o, good, "its tensors are not these"},
-		{p.targets, o, nil, "0 bytes that are none"},
+		{p.targets, other, good, "from another run: its learning_rate is 0.01, here it is 0.02"},
+		{mask.targets, o, good, "its tensors differ"},
+		{name.targets, o, good, "its tensors differ"},
+		{p.targets, o, nil, "0 bytes that are not a checkpoint"},
 		{p.targets, o, good[:len(good)-1], "damaged or truncated"},
 		{p.targets, o, append([]byte(checkpointMagic[:15]+"\x09"), good[16:]...), "of version 9, want 1"},
 	} {

@@ -205,7 +205,7 @@ func (o Options) Check() error {
 		oneOf("support", o.Support, Restricted, Free),
 	}
 	if !(o.WeightDecay >= 0 && o.WeightDecay <= 1/o.LearningRate) {
-		checks = append(checks, invalid("weight_decay", "is %v, want 0 to %.4g, 1 by the learning rate", o.WeightDecay, 1/o.LearningRate))
+		checks = append(checks, invalid("weight_decay", "is %v, want 0 to %.4g (1 divided by the learning rate)", o.WeightDecay, 1/o.LearningRate))
 	}
 	if !(o.Divergence >= 0 && o.Divergence <= math.MaxFloat64) {
 		checks = append(checks, invalid("divergence", "is %v, want at least 0", o.Divergence))

@@ -109,7 +109,7 @@ func TestBudget(t *testing.T) {
 		{tunable: 1000, want: [2]int{700, 300}},
 		{density: 1, want: [2]int{700, 300}}, // more than the targets have: all
 		{tunable: 1001, err: "the targets have 1000 weights"},
-		{tunable: 3, err: "leaves none for b (100 x 3); every target needs one from 4 on"},
+		{tunable: 3, err: "leaves none for b (100 x 3); at least 4 are needed to give every target one"},
 		{density: 0.0001, err: "leaves none for a"},
 		{density: 1.5, err: "density is 1.5"},
 		{density: 0.5, tunable: 5, err: "both density and num_tunable_weights"},

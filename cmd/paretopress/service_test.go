@@ -68,12 +68,12 @@ func TestSubmitAndLeave(t *testing.T) {
 
 	free := s.fill(0)
 	worker := s.work(0)
-	worker.says(t, "steps aside")
+	worker.says(t, "stops taking tasks")
 	require.Contains(t, s.ask("admin", "store", "prune", "--older-than", "0s", "--store", s.bucket.url), "removed 0 objects")
 	free()
 	worker.says(t, "step=Evaluate")
 	free = s.fill(0)
-	worker.says(t, "has stepped aside")
+	worker.says(t, "has stopped taking tasks")
 	free()
 	worker.says(t, "step=Heal")
 	worker.kill()
@@ -242,7 +242,7 @@ func TestDriveAway(t *testing.T) {
 	worker.says(t, "step=Advance")
 	require.NoError(t, worker.Process.Signal(freeze)) // a mount point is never missing in between
 	require.NoError(t, errors.Join(os.Rename(drive, drive+".away"), os.MkdirAll(drive, 0o755), worker.Process.Signal(thaw)))
-	worker.says(t, "steps aside")
+	worker.says(t, "stops taking tasks")
 	require.Eventually(t, func() bool { return os.RemoveAll(drive) == nil && os.Rename(drive+".away", drive) == nil }, time.Second, time.Millisecond)
 	s.finish(referenceFront(t))
 }

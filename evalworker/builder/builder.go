@@ -118,7 +118,7 @@ func (b *Builder) Block(ctx context.Context, need map[string][]level.Level, gram
 	}
 	for _, module := range slices.Sorted(maps.Keys(factors)) {
 		if err := factors[module].Failure(); err != nil {
-			note(fmt.Sprintf("the Hessian of %s cannot be factored (%v): its levels were built without feedback", module, err))
+			note(fmt.Sprintf("the Hessian of %s cannot be factored (%v): its levels were built without error feedback", module, err))
 		}
 	}
 	return nil

@@ -105,10 +105,10 @@ func Prepare(ck *model.Checkpoint, o Options) (*Original, error) {
 		m.untested = append(m.untested, Untested{TestTools, "the original cannot be given any of the prompts with tools"})
 	}
 	if len(m.prompts) == 0 {
-		return nil, fault.Job("the original can read none of the prompts; %w", refused)
+		return nil, fault.Job("none of the prompts can be given to the original; %w", refused)
 	}
 	if n := len(m.prompts); n < fewPrompts {
-		m.notes = append(m.notes, fmt.Sprintf("it takes %d prompts or more to tell worse answers from chance, and this check has %d", fewPrompts, n))
+		m.notes = append(m.notes, fmt.Sprintf("at least %d prompts are needed to tell worse answers from chance, and this check has %d", fewPrompts, n))
 	}
 	m.choices = o.Task.Encode(f.encode, m.config.Within(1<<30))
 	m.passages, err = passagesOf(ck, o.Text, o.Context)
@@ -125,7 +125,7 @@ func (m *Original) add(p Prompt) (err error) {
 	}
 	tokens := m.format.encode([]byte(text))
 	if m.room(tokens, 2) < 2 {
-		return fmt.Errorf("it has %d tokens, and the model's context %d", len(tokens), m.config.MaxPositions)
+		return fmt.Errorf("it has %d tokens, but the model's context length is %d", len(tokens), m.config.MaxPositions)
 	}
 	m.prompts, m.texts, m.tokens = append(m.prompts, p), append(m.texts, text), append(m.tokens, tokens)
 	return nil
@@ -194,12 +194,13 @@ func (m *Original) Run(ctx context.Context, rt evaluator.Runtime, ck *model.Chec
 		}
 	}
 	if 3*cut > len(m.answers) {
-		m.notes = append(m.notes, fmt.Sprintf("%d of the original's answers have not ended after %d tokens and say nothing about the file's: --max-tokens allows more", cut, m.limit))
+		m.notes = append(m.notes, fmt.Sprintf("%d of the original's answers have not ended after %d tokens, "+
+			"so they cannot be compared with the file's: raise --max-tokens", cut, m.limit))
 	}
 	if m.chosen, err = m.choose(ctx, report); err != nil {
 		return err
 	}
-	m.noise, err = m.passages.teach(ctx, rt, counter(report, "tokens", m.passages.tokens(), "reading a text"))
+	m.noise, err = m.passages.teach(ctx, rt, counter(report, "tokens", m.passages.tokens(), "scoring the evaluation text"))
 	return err
 }
 
@@ -220,7 +221,7 @@ func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report p
 		return r, err
 	}
 	if is, was := f.vocabulary.EOS, m.format.vocabulary.EOS; is != was {
-		r.Notes = append(r.Notes, fmt.Sprintf("%s names token %d as its end token, and the original %d; other runtimes may stop it elsewhere than this one", filepath.Base(cmp.Or(file.GGUFPath(), "the file")), is, was))
+		r.Notes = append(r.Notes, fmt.Sprintf("%s names token %d as its end token, but the original names %d; other runtimes may stop generating at a different point", filepath.Base(cmp.Or(file.GGUFPath(), "the file")), is, was))
 	}
 	if is, was := file.Config().Vocab, m.config.Vocab; is != was {
 		r.Notes = append(r.Notes, fmt.Sprintf("an embedding of %d rows differs from the original's %d only by padding, which the KL leaves out", is, was))
@@ -241,7 +242,7 @@ func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report p
 	if err != nil {
 		return r, err
 	}
-	step := counter(report, "paths", len(answers), "following the original's answers")
+	step := counter(report, "paths", len(answers), "scoring the original's answers")
 	for i, p := range m.prompts {
 		m.review(i, &answers[i], &m.answers[i])
 		e := Exchange{Name: p.Name, Prompt: p.Text(), Original: m.answers[i], File: answers[i]}
@@ -261,7 +262,7 @@ func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report p
 	if err := m.compareHead(ctx, file, &r, report); err != nil {
 		return r, err
 	}
-	r.Short, r.Long, err = m.passages.compare(ctx, m.runtime, m.noise, counter(report, "tokens", m.passages.tokens(), "reading a text"))
+	r.Short, r.Long, err = m.passages.compare(ctx, m.runtime, m.noise, counter(report, "tokens", m.passages.tokens(), "scoring the evaluation text"))
 	r.judge(cmp.Or(m.options.MaxKL, DefaultMaxKL))
 	return r, err
 }
@@ -285,7 +286,7 @@ func (m *Original) asFile(f format, i int, r *Result) []int32 {
 		}
 	}
 	if tokens := f.encode([]byte(text)); !slices.Equal(tokens, m.tokens[i]) {
-		r.fault(KindTokenizer, p, fmt.Sprintf("the file reads the prompt as other tokens than the original does, %d in place of %d", len(tokens), len(m.tokens[i])))
+		r.fault(KindTokenizer, p, fmt.Sprintf("the file tokenizes the prompt differently from the original: %d tokens instead of %d", len(tokens), len(m.tokens[i])))
 	}
 	return m.tokens[i]
 }

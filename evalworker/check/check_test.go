@@ -211,8 +211,8 @@ func TestProblems(t *testing.T) {
 		"no end":       {file: same, is: puppet{answer: except(endless(600), "Australia")}, passed: true, problems: []string{"no-end fact"}, says: "after 512 tokens"},
 		"broken call":  {file: same, is: puppet{answer: except(`{"name": "f", "arguments": {}`, "Lisbon")}, passed: true, problems: []string{"tool-call weather tool"}},
 		"no calls":     {file: same, is: puppet{answer: except("No.", "Lisbon", "timer")}, verdict: "it completes 0 of 2 tool calls, and the original 2", problems: []string{"tool-call weather tool", "tool-call timer tool"}},
-		"far":          {file: same, is: puppet{answer: except("No.", "poem"), kl: 0.2}, passed: true, verdict: "is noticeably different from the original, and leaves"},
-		"wrecked":      {file: same, is: puppet{kl: 2.4}, verdict: "is too far from the original: its KL is 2.4"},
+		"far":          {file: same, is: puppet{answer: except("No.", "poem"), kl: 0.2}, passed: true, verdict: "is noticeably different from the original, and picks a different token"},
+		"wrecked":      {file: same, is: puppet{kl: 2.4}, verdict: "is too far from the original: its KL divergence is 2.4"},
 		"rambles":      {file: same, is: puppet{answer: func(p string) string { return sound(p) + endless(50) }}, verdict: "times as much as the original"},
 		"no end token": {file: same, is: puppet{deaf: true}, verdict: "a missing end token", problems: []string{"end-token greeting"}, says: "<|stop|> (token 256)"},
 		"no end token in both": {file: same, was: puppet{deaf: true}, is: puppet{deaf: true},
@@ -264,8 +264,8 @@ func TestCounts(t *testing.T) {
 	}
 	for _, want := range []string{ // the model has 2048 positions
 		"kl 0.0200 ± 0.0000 at 512 tokens of context: very close to the original (the runtime's own noise: 0.001)",
-		" 0.0800 ± 0.0000 at 2048, on tokens that have 0.0200 at 512",
-		"path leaves the original's at 8 of 458 tokens (1.7 %); 18 of 20",
+		" 0.0800 ± 0.0000 at 2048 tokens of context; the same tokens have 0.0200 at 512",
+		"path differs from the original's answers at 8 of 458 tokens (1.7 %); 18 of 20",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)

@@ -30,7 +30,7 @@ const (
 
 // draft measures the head of a model on the first prompts.
 func (m *Original) draft(ctx context.Context, ck *model.Checkpoint, report payload.Reporter) (drafts.Acceptance, error) {
-	report(payload.Progress{Note: "drafting with the head for multi-token prediction"})
+	report(payload.Progress{Note: "drafting with the MTP head"})
 	return m.options.Drafter(ctx, ck.GGUFPath(), m.tokens[:min(draftPrompts, len(m.tokens))], draftTokens)
 }
 
@@ -54,7 +54,7 @@ func (m *Original) compareHead(ctx context.Context, file *model.Checkpoint, r *R
 		return nil
 	}
 	if !drafts.HasHead(file) {
-		r.Notes = append(r.Notes, filepath.Base(file.GGUFPath())+" lacks the original's head for multi-token prediction, so it cannot draft")
+		r.Notes = append(r.Notes, filepath.Base(file.GGUFPath())+" lacks the original's MTP head, so it cannot draft")
 		return nil
 	}
 	a, err := m.draft(ctx, file, report)
@@ -62,7 +62,7 @@ func (m *Original) compareHead(ctx context.Context, file *model.Checkpoint, r *R
 		return err
 	}
 	if r.Drafts = (&Drafts{Original: *m.accepted, File: a}); r.Drafts.damaged() {
-		r.fault(KindDraftHead, m.prompts[0], "the head for multi-token prediction is damaged: "+r.Drafts.text())
+		r.fault(KindDraftHead, m.prompts[0], "the MTP head is damaged: "+r.Drafts.text())
 	} else if dead := (Drafts{Original: *m.accepted}); !dead.damaged() {
 		r.untested(TestDrafts, "the original's head is hardly ever right; %s", r.Drafts.text())
 	}

@@ -41,7 +41,7 @@ func TestHeads(t *testing.T) {
 		"damaged":            {file: file, was: 280, is: 150, fault: true},
 		"drafts nothing":     {file: file, was: 280, is: cannot, fault: true},
 		"hardly ever right":  {file: file, was: 8, is: 4, untested: true},
-		"left out":           {file: headless, was: 280, note: "lacks the original's head"},
+		"left out":           {file: headless, was: 280, note: "lacks the original's MTP head"},
 		"an earlier runtime": {file: file, was: cannot, is: cannot, untested: true},
 	} {
 		m := &Original{prompts: []Prompt{{Messages: make([]corpus.Message, 1)}}, tokens: [][]int32{{1}}}

@@ -44,10 +44,10 @@ func (r Result) Lines() (lines [][2]string) {
 	test(TestLoops, true, counted("answers", is.Repeat, was.Repeat, r.Prompts, was.Repeat))
 	test(TestLength, r.Length != nil, func() string { return r.Length.Text(2) + " times the original's" })
 	test(TestThinking, was.Reasoning+is.Reasoning > 0, func() string {
-		return fmt.Sprintf("%d of %d reasonings lead to an answer (original: %d of %d)", is.ReasoningEnds, is.Reasoning, was.ReasoningEnds, was.Reasoning)
+		return fmt.Sprintf("%d of %d reasoning traces lead to an answer (original: %d of %d)", is.ReasoningEnds, is.Reasoning, was.ReasoningEnds, was.Reasoning)
 	})
 	test(TestTools, r.ToolPrompts > 0, counted("calls are complete", is.ValidCalls, was.ValidCalls, r.ToolPrompts, r.ToolPrompts-was.ValidCalls))
-	add("path", "leaves the original's at %d of %d tokens (%.1f %%); %d of %d answers are the same to the letter",
+	add("path", "differs from the original's answers at %d of %d tokens (%.1f %%); %d of %d answers are identical",
 		r.Departures, was.Tokens, r.departed(), r.Same, r.Prompts)
 	test(TestTask, r.Task != nil, r.taskText)
 	test(TestDrafts, r.Drafts != nil, func() string { return r.Drafts.text() })
@@ -55,7 +55,7 @@ func (r Result) Lines() (lines [][2]string) {
 		add(LabelKL, "%s at %d tokens of context: %s%s", d.KL.Text(4), d.Context, d.Words, d.noiseText())
 	}
 	if d := r.Long; d != nil {
-		add("", "%s at %d, on tokens that have %.4f at %d%s", d.KL.Text(4), d.Context, d.AtShort.Value, r.Short.Context, d.noiseText())
+		add("", "%s at %d tokens of context; the same tokens have %.4f at %d%s", d.KL.Text(4), d.Context, d.AtShort.Value, r.Short.Context, d.noiseText())
 	}
 	for _, p := range r.Problems {
 		add(LabelProblem, "%s; prompt %s: %q", p.Text, p.Name, shortened(p.Prompt))
@@ -80,7 +80,7 @@ func (r Result) Summary() string {
 // taskText says how the answers to the task, which there must be, have changed.
 func (r Result) taskText() string {
 	t := r.Task
-	return fmt.Sprintf("%v; the original has %d right, chance %.0f", t, t.Original, t.Chance*float64(t.Questions))
+	return fmt.Sprintf("%v; the original gets %d right, and guessing would get %.0f", t, t.Original, t.Chance*float64(t.Questions))
 }
 
 // noiseText says what the runtime's noise is, if it has any.

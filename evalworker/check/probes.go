@@ -60,7 +60,7 @@ func (f format) compareTemplates(file format, r *Result) {
 		if is == nil {
 			r.fault(KindTemplate, probesFor("")[0], "the file lacks the original's "+what)
 		} else if err := was.compare(is, what, r); err != nil {
-			r.untested(TestTemplate, "the original's %s formats no conversation here: %v", what, err)
+			r.untested(TestTemplate, "the original's %s cannot format any test conversation: %v", what, err)
 		}
 	}
 	// llama-server prefers this template wherever there are tools.

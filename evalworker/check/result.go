@@ -89,8 +89,8 @@ const (
 )
 
 // faults names the faults of a file by their kinds.
-var faults = map[string]string{KindTemplate: "a broken chat template", KindTokenizer: "another tokenizer", KindEndToken: "a missing end token",
-	KindDraftHead: "a damaged head for multi-token prediction"}
+var faults = map[string]string{KindTemplate: "a broken chat template", KindTokenizer: "a different tokenizer", KindEndToken: "a missing end token",
+	KindDraftHead: "a damaged MTP head"}
 
 // Broken returns the result for a file that cannot be read or run.
 func Broken(why string) Result {
@@ -154,7 +154,7 @@ func (r *Result) judge(maxKL float64) {
 	case len(found) > 0:
 		r.Verdict = "has " + strings.Join(found, " and ")
 	case r.Short != nil && r.Short.KL.Value > maxKL:
-		r.Verdict = fmt.Sprintf("is too far from the original: its KL is %.3g, and at most %v passes", r.Short.KL.Value, maxKL)
+		r.Verdict = fmt.Sprintf("is too far from the original: its KL divergence is %.3g, and the limit is %v", r.Short.KL.Value, maxKL)
 	case calls.significant() || r.Original.ValidCalls >= fewestCalls && r.File.ValidCalls == 0:
 		r.Verdict = fmt.Sprintf("answers worse than the original: it completes %d of %d tool calls, and the original %d", r.File.ValidCalls, r.ToolPrompts, r.Original.ValidCalls)
 	case all.significant():
@@ -164,7 +164,7 @@ func (r *Result) judge(maxKL float64) {
 	case r.losesTask():
 		r.Verdict = fmt.Sprintf("answers worse than the original: it loses %d of %d questions and gains %d", r.Task.Lost, r.Task.Questions, r.Task.Gained)
 	case r.Short != nil && r.Short.KL.Value >= objective.Noticeable: // 20 prompts prove little
-		r.Passed, r.Verdict = true, fmt.Sprintf("is %s, and leaves its answers at %.0f %% of their tokens", r.Short.Words, r.departed())
+		r.Passed, r.Verdict = true, fmt.Sprintf("is %s, and picks a different token at %.0f %% of the positions in the original's answers", r.Short.Words, r.departed())
 	case all.worse > 0:
 		r.Passed, r.Verdict = true, fmt.Sprintf("answers about as the original does: %d of %d answers went wrong only in the file, %d only in the original", all.worse, r.Prompts, all.better)
 	default:

@@ -57,10 +57,10 @@ func (r *Result) findUntested() {
 		r.untested(TestLoops, "the original loops in all %d answers (file: %d)", r.Prompts, is.Repeat)
 	}
 	if r.Length == nil {
-		r.untested(TestLength, "it takes two answers that end in the original and do not loop in the file")
+		r.untested(TestLength, "the test needs two answers that end in the original and do not loop in the file")
 	}
 	if was.Reasoning > 0 && was.ReasoningEnds == 0 {
-		r.untested(TestThinking, "none of the original's %d reasonings leads to an answer (file: %d of %d)", was.Reasoning, is.ReasoningEnds, is.Reasoning)
+		r.untested(TestThinking, "none of the original's %d reasoning traces leads to an answer (file: %d of %d)", was.Reasoning, is.ReasoningEnds, is.Reasoning)
 	}
 	if r.ToolPrompts > 0 && was.ValidCalls == 0 {
 		r.untested(TestTools, "the original completes no call after %d prompts with tools (file: %d)", r.ToolPrompts, is.ValidCalls)

@@ -127,7 +127,8 @@ func (s Source) encode(encode func([]byte) []int32, template *ChatTemplate, n in
 	if n == 0 {
 		text, _ := s.beginning(template, -1)
 		if len(text) > maxWhole && s.Reading >= AsText {
-			return nil, fmt.Errorf("text %s has %d MB; up to %d MB are used whole: say how many windows to use of it, with --max-windows or, for eval, --max-seqs", s.Name, len(text)>>20, maxWhole>>20)
+			return nil, fmt.Errorf("text %s has %d MB, and at most %d MB can be used whole: limit "+
+				"the number of windows with --max-windows (for eval, --max-seqs)", s.Name, len(text)>>20, maxWhole>>20)
 		}
 		return encode(text), nil
 	}

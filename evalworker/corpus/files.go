@@ -156,7 +156,7 @@ func (w *walker) walk(path string, kind fs.FileMode, inside bool) error {
 	info, err := os.Stat(path)
 	if err != nil {
 		if _, e := os.Lstat(path); e == nil && kind == fs.ModeSymlink {
-			return fmt.Errorf("%s is a link to nothing: %w", path, err)
+			return fmt.Errorf("%s is a broken symbolic link: %w", path, err)
 		}
 		return err
 	}

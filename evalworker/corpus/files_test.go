@@ -44,7 +44,7 @@ func TestPatterns(t *testing.T) {
 			t.Errorf("%s: %q, %v, want %q", pattern, got, err, want)
 		}
 	}
-	for pattern, want := range map[string]string{"docs/**/*.doc": "no such file", "none/**": "no such file", "img": "img has pictures and the like, but no text"} {
+	for pattern, want := range map[string]string{"docs/**/*.doc": "no such file", "none/**": "no such file", "img": "img contains images or other media, but no text files"} {
 		if _, err := Read(filepath.Join(dir, pattern), ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", pattern, err, want)
 		}

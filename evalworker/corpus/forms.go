@@ -49,7 +49,7 @@ func (r reader) parseRecord(data []byte) (record Record, err error) {
 	}
 	var f fields
 	if err := unmarshal(data, &f); err != nil {
-		return record, fmt.Errorf("no object of JSON: %w", err)
+		return record, fmt.Errorf("not a JSON object: %w", err)
 	}
 	if r.asking { // tables have their names in small letters already
 		for _, name := range slices.Sorted(maps.Keys(f)) {
@@ -196,11 +196,11 @@ func parseHistory(data json.RawMessage) (all []Message, err error) {
 func (f fields) beside(m []Message) ([]Message, error) {
 	for _, name := range mediaFields {
 		if v := string(f[name]); !slices.Contains([]string{"", "null", "[]", `""`}, v) {
-			return nil, fmt.Errorf("%s: the conversation is about more than text, and only texts are read", name)
+			return nil, fmt.Errorf("%s: the conversation has content other than text, which is not supported", name)
 		}
 	}
 	if m[len(m)-1].Role != RoleAssistant && f.first([]string{"chosen"}) != "" {
-		return nil, errors.New("chosen: the answer stands beside the conversation, as of preferences; want it at the end of the conversation")
+		return nil, errors.New("chosen: the answer is stored apart from the conversation, as in preference data; append it to the conversation")
 	}
 	system, err := f.text(f.first(systemFields))
 	if err != nil || system == "" || m[0].Role == RoleSystem {

@@ -41,7 +41,7 @@ func parseMessages(data []byte, role string) ([]Message, error) {
 			return nil, fmt.Errorf("message %d has no role", i+1)
 		}
 		if m.Content+m.Value == "" && m.Text != nil {
-			return nil, fmt.Errorf("message %d has a text, want content or value; to read a chat between people as prose, save it as .txt", i+1)
+			return nil, fmt.Errorf("message %d has the key text, want content or value; to read a chat between people as prose, save it as .txt", i+1)
 		}
 		fields, err := otherFields(whole[i])
 		if err != nil {
@@ -98,14 +98,14 @@ func (c *content) UnmarshalJSON(data []byte) error {
 		return json.Unmarshal(data, (*string)(c))
 	case '[':
 	default:
-		return fmt.Errorf("want a text, not %.40s", data)
+		return fmt.Errorf("want a string, not %.40s", data)
 	}
 	var parts []struct {
 		Type string
 		Text *string
 	}
 	if err := json.Unmarshal(data, &parts); err != nil {
-		return fmt.Errorf("want a text or a list of parts, not %.40s", data)
+		return fmt.Errorf("want a string or a list of parts, not %.40s", data)
 	}
 	for _, p := range parts {
 		if p.Text == nil {

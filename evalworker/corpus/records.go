@@ -197,7 +197,7 @@ func split(name string, text []byte, commented bool) ([]value, error) {
 		var object map[string]json.RawMessage
 		isText := data[0] == '"' && (commented || len(list) > 0) && json.Valid(data)
 		if err := unmarshal(data, &object); err != nil && !isText {
-			err = fmt.Errorf("%s: no line of JSON: %w", v.place, err)
+			err = fmt.Errorf("%s: not a line of JSON: %w", v.place, err)
 			if len(list) == 0 {
 				err = ErrProse{err}
 			}
@@ -218,7 +218,7 @@ func elements(name string, text []byte) ([]value, error) {
 	var list []json.RawMessage
 	if err := unmarshal(text, &list); err != nil {
 		if at := (*json.SyntaxError)(nil); errors.As(err, &at) {
-			err = fmt.Errorf("%s:%d: no list in JSON: %w", name, plaintext.Line(text, int(at.Offset)-1), err)
+			err = fmt.Errorf("%s:%d: not a JSON list: %w", name, plaintext.Line(text, int(at.Offset)-1), err)
 		}
 		if d := json.NewDecoder(bytes.NewReader(text[bytes.IndexByte(text, '[')+1:])); d.Decode(&map[string]any{}) != nil { // not even its first element
 			err = ErrProse{err}

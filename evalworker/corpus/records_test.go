@@ -84,14 +84,14 @@ func TestRecords(t *testing.T) {
 	for data, want := range map[string]string{
 		`{"question": "a", "answer": "b"}`:                                     "x:1: no known fields among answer, question",
 		`{"text": ["a"]}`:                                                      "x:1: text: want a string",
-		"{\"text\": \"a\"}\n{\"text\"":                                         "x:2: no line of JSON",
+		"{\"text\": \"a\"}\n{\"text\"":                                         "x:2: not a line of JSON",
 		`{"messages": [{"content": "a"}]}`:                                     "message 1 has no role",
 		`{"instruction": "a", "output": "b", "history": "c"}`:                  "history: want a list of questions",
 		`{"instruction": "a", "output": "b", "history": [["c"]]}`:              "turn 1 has 1 texts",
-		`{"instruction": "<image>?", "output": "b", "images": ["c.png"]}`:      "images: the conversation is about more than text",
-		`{"messages": [{"role": "user", "content": "a"}], "chosen": "b"}`:      "chosen: the answer stands beside",
+		`{"instruction": "<image>?", "output": "b", "images": ["c.png"]}`:      "images: the conversation has content other than text",
+		`{"messages": [{"role": "user", "content": "a"}], "chosen": "b"}`:      "chosen: the answer is stored apart",
 		`{"messages": []}`:                                                     "messages: it is empty",
-		"\n[{\"text\": \"a\"},\n]":                                             "x:3: no list in JSON: invalid character ']'",
+		"\n[{\"text\": \"a\"},\n]":                                             "x:3: not a JSON list: invalid character ']'",
 		`[{"text": "a"}, 3]`:                                                   "x, element 2",
 		`{"messages": [{"role": "user", "content": [{"type": "image_url"}]}]}`: `a part of type "image_url"`,
 	} {
@@ -126,7 +126,7 @@ func TestReadForms(t *testing.T) {
 			t.Errorf("%s: %q, %v", name, s.Data, err)
 		}
 	}
-	for name, want := range map[string]string{"latin1.txt": "Latin-1", "broken.jsonl": "broken.jsonl:1: no line of JSON", "fields.jsonl": "no known fields among a"} {
+	for name, want := range map[string]string{"latin1.txt": "Latin-1", "broken.jsonl": "broken.jsonl:1: not a line of JSON", "fields.jsonl": "no known fields among a"} {
 		if _, err := Read(filepath.Join(dir, name), ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", name, err, want)
 		}
@@ -168,7 +168,7 @@ func TestLinks(t *testing.T) {
 			t.Errorf("%s: %q, %v, want %q", name, s.Data, err, want)
 		}
 	}
-	if _, err := Read(dir, ""); err == nil || !strings.Contains(err.Error(), "lost.txt is a link to nothing") {
+	if _, err := Read(dir, ""); err == nil || !strings.Contains(err.Error(), "lost.txt is a broken symbolic link") {
 		t.Errorf("a link to nothing: %v", err)
 	}
 	if s, err := AsBytes.Read(filepath.Join(dir, "mixed"), ""); err != nil || string(s.Data) != "one\n" {
@@ -180,7 +180,7 @@ func TestLinks(t *testing.T) {
 // lost.
 func TestMessengerExport(t *testing.T) {
 	_, err := Records("chat.json", []byte(`{"messages": [{"id": 1, "from": "Anna", "text": "See you at nine"}]}`))
-	if err == nil || !strings.Contains(err.Error(), "message 1 has a text, want content") {
+	if err == nil || !strings.Contains(err.Error(), "message 1 has the key text, want content") {
 		t.Errorf("%v", err)
 	}
 }

@@ -95,7 +95,7 @@ func (r Reading) Read(name, want string) (Source, error) {
 		}
 	}
 	if want != "" && want != s.Digest {
-		return s, fault.Mark(fault.ErrChanged, fmt.Errorf("text %s has SHA-256 %.12s, was to have %.12s", s.Name, s.Digest, want))
+		return s, fault.Mark(fault.ErrChanged, fmt.Errorf("text %s has SHA-256 %.12s, want %.12s", s.Name, s.Digest, want))
 	}
 	return s, nil
 }
@@ -197,7 +197,7 @@ func (r Reading) readFiles(name string) (_ Source, err error) {
 		texts = append(texts, found...)
 	}
 	if texts == nil && len(files) > 0 {
-		return s, fmt.Errorf("%s has pictures and the like, but no text", name)
+		return s, fmt.Errorf("%s contains images or other media, but no text files", name)
 	}
 	if isJSON {
 		s.Data, s.Records = nil, texts
@@ -213,7 +213,7 @@ func (r Reading) readFiles(name string) (_ Source, err error) {
 func (r Reading) entries(f found, data []byte, single bool) (text []byte, records []Record, err error) {
 	if r == AsBytes {
 		if at := bytes.IndexByte(data, 0); at >= 0 && !single {
-			return nil, nil, fmt.Errorf("%s is not a text: it has a 0 at byte %d", f.path, at)
+			return nil, nil, fmt.Errorf("%s is not a text file: it has a NUL at byte %d", f.path, at)
 		}
 		return data, nil, nil
 	}

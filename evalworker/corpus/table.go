@@ -70,7 +70,7 @@ func (r reader) rows(name string, text []byte) (all []Record, err error) {
 		all = append(all, record)
 	}
 	if all == nil {
-		return nil, fmt.Errorf("%s gives no example: it has no rows below the names of its columns", name)
+		return nil, fmt.Errorf("%s gives no example: it has no rows below its header", name)
 	}
 	return all, nil
 }
@@ -205,7 +205,7 @@ func (t *table) fields(cells []string) (fields, error) {
 			continue
 		}
 		if f[name] = withoutNaN([]byte(cell)); !json.Valid(f[name]) {
-			return nil, fmt.Errorf("%s: no JSON, want a list such as %s; or save the data as JSON lines", name, `[{"role": "user", "content": "…"}]`)
+			return nil, fmt.Errorf("%s: not valid JSON, want a list such as %s; or save the data as JSON lines", name, `[{"role": "user", "content": "…"}]`)
 		}
 	}
 	return f, nil

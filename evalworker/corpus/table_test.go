@@ -87,7 +87,7 @@ func TestTablesOfInstructions(t *testing.T) {
 		"id;note\n1;a\n":                      "x.csv: no known columns among id, note: want text,",
 		"text,n\na,1\nb,c,2\n":                `x.csv:3: 3 cells, but 2 columns have names: a cell with the separator ',' needs quotes`,
 		"text,n\n\"a\nb,2\n":                  `x.csv:2: extraneous or missing " in quoted-field`,
-		"messages\n[{'role': 'user'}]\n":      "x.csv:2: messages: no JSON",
+		"messages\n[{'role': 'user'}]\n":      "x.csv:2: messages: not valid JSON",
 		"":                                    "it has no lines",
 		"text,n\n":                            "it has no rows",
 		strings.Repeat("word ", 20) + "\nb\n": "among word word word word word word word word …",

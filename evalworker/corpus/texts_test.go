@@ -62,7 +62,7 @@ func TestReadTexts(t *testing.T) {
 			t.Errorf("%s, read again: %v", c.name, err)
 		}
 	}
-	for name, want := range map[string]string{dir: "bin/z: it is not a text: it has a 0 at byte 1; to leave it out, name the texts with a pattern", in("a.txt", "none"): "none: no such file", in("*.doc"): "no such file"} {
+	for name, want := range map[string]string{dir: "bin/z: it is not a text file: it has a NUL at byte 1; to leave it out, name the texts with a pattern", in("a.txt", "none"): "none: no such file", in("*.doc"): "no such file"} {
 		if _, err := Read(name, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", name, err, want)
 		}

@@ -28,7 +28,7 @@ func (r reader) yamlValues(name string, text []byte) (all []value, err error) {
 			err = document.Decode(new(any)) // refuses aliases without an end
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s: no list in YAML: %s", name, strings.TrimPrefix(strings.Join(strings.Fields(err.Error()), " "), "yaml: "))
+			return nil, fmt.Errorf("%s: not a YAML list: %s", name, strings.TrimPrefix(strings.Join(strings.Fields(err.Error()), " "), "yaml: "))
 		}
 		if document.Content[0].Tag != "!!null" {
 			entries = append(entries, document.Content[0])
@@ -42,7 +42,7 @@ func (r reader) yamlValues(name string, text []byte) (all []value, err error) {
 		if n.Kind == yaml.SequenceNode {
 			entries = n.Content
 		} else if !r.asking || entries[0].Kind != yaml.MappingNode { // for --text, settings are a text
-			return nil, errors.New(name + `: no list in YAML: begin each entry with "- "`)
+			return nil, errors.New(name + `: not a YAML list: begin each entry with "- "`)
 		}
 	}
 	for _, n := range entries {

@@ -12,7 +12,7 @@ import (
 func (s *Slot) CachePeaks(ctx context.Context, windows [][]int32, v model.Variant) ([]model.CachePeaks, error) {
 	e, ok := s.Evaluator.(cpu)
 	if !ok {
-		return nil, fault.Job("llama.cpp has no such cache: --evaluator %s computes it", Engine)
+		return nil, fault.Job("llama.cpp does not support this KV cache type: use --evaluator %s", Engine)
 	}
 	return e.CachePeaks(ctx, windows, v)
 }

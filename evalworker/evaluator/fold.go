@@ -117,7 +117,8 @@ func (s *Slot) prove(ctx context.Context, source *engine.Model, f model.Fold, wi
 	got, err := folded.LogProbs(ctx, window, nil)
 	for i := range got { // which have the same bits, unless a number has left the range of float32
 		if !(math.Abs(float64(got[i]-want[i])) <= 1e-5) {
-			return fmt.Errorf("evaluator: with scales folded into its norms the model gives token %d a log-probability of %v, not %v: --fold none does without", i+1, got[i], want[i])
+			return fmt.Errorf("evaluator: with scales folded into its norms the model gives token "+
+				"%d a log-probability of %v, not %v: turn folding off with --fold none", i+1, got[i], want[i])
 		}
 	}
 	return err

@@ -242,7 +242,8 @@ func viewOf(ck *model.Checkpoint, key Key, student *model.Checkpoint) (*model.Ch
 		return ck.WithVocab(student.Config().Vocab)
 	}
 	if key.Fold != "" && key.Evaluator != "" {
-		return nil, fault.Job("--evaluator: the levels are for the model with scales folded in, which only %s computes; %s takes their exported file", Engine, key.Evaluator)
+		return nil, fault.Job("--evaluator: the levels are for the model with scales folded in, "+
+			"which only %s can run; to use %s, export the model and evaluate the file", Engine, key.Evaluator)
 	}
 	fold, err := model.ParseFold(key.Fold)
 	if err == nil {

@@ -115,7 +115,7 @@ func canTeach(teacher, m *model.Checkpoint) error {
 		return nil // a model without a tokenizer can still score tokens
 	}
 	if ids := b.Encode([]byte(sampleText)); !bytes.Equal(a.Decode(ids), b.Decode(ids)) {
-		return fault.Job("its vocabulary is another one: it reads the model's tokens for %.20q as %.20q", b.Decode(ids), a.Decode(ids))
+		return fault.Job("it has a different vocabulary: it decodes the model's tokens for %.20q as %.20q", b.Decode(ids), a.Decode(ids))
 	}
 	return nil
 }

@@ -152,7 +152,7 @@ func (s *Slot) level(unit string, l level.Level, b *bank.Bank) (made model.Repla
 		return made, true, fault.Job("%s: %w", unit, level.ErrCalibratedWidth(l))
 	case l.Calibrated():
 		if b == nil {
-			return made, true, fault.Job("level %s of %s needs calibration and so a bank: give --bank", made.Name, unit)
+			return made, true, fault.Job("level %s of %s needs calibration and must come from a bank: give --bank", made.Name, unit)
 		}
 		made.Source = b.Header().ID()
 		made.Weights, err = b.Weights(unit, stored)

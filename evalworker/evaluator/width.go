@@ -27,7 +27,7 @@ func (s *Slot) Part(module string, l level.Level) (Part, error) {
 	case err != nil:
 		return Part{}, err
 	case n > len(importance):
-		return Part{}, fault.Mark(fault.ErrCandidate, fmt.Errorf("%s has %d of what %v keeps", br.Name, len(importance), l))
+		return Part{}, fault.Mark(fault.ErrCandidate, fmt.Errorf("%s has only %d channels or KV heads, fewer than %v keeps", br.Name, len(importance), l))
 	case n == len(importance):
 		return Part{}, nil
 	default:

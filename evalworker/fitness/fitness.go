@@ -52,7 +52,7 @@ func Measure(ctx context.Context, line string, x Subject) (objective.Numbers, er
 	}
 	if strings.Contains(line, "{file}") {
 		if job.Deployable == "" {
-			return nil, fault.Job("--fitness-command: {file} needs --size or --deployable, which say in what format")
+			return nil, fault.Job("--fitness-command: {file} needs --size or --deployable to determine the file's format")
 		}
 		if err := x.Write(file); err != nil {
 			return nil, err

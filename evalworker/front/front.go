@@ -137,7 +137,7 @@ type Refined struct {
 
 // String says in a sentence without its end what refining has gained.
 func (r Refined) String() string {
-	return fmt.Sprintf("refined on %d tokens, which lowered the KL on the windows of the search by %.0f %%", r.Tokens, 100*(1-r.After/r.Before))
+	return fmt.Sprintf("refined on %d tokens, which lowered the KL divergence on the search text by %.0f %%", r.Tokens, 100*(1-r.After/r.Before))
 }
 
 // Point is a model on the front.

@@ -153,7 +153,7 @@ func (f Front) Lookup(name string) (Model, error) {
 	case name == "best" || name == "best"+HealedSuffix:
 		best, ok := f.Best()
 		if !ok {
-			return best, errors.New("evalworker: the front has no answer of the search: give the id of a point")
+			return best, errors.New("evalworker: the Pareto front has no selected model: give the id of a point")
 		}
 		if name == "best" {
 			return best, nil

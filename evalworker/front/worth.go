@@ -10,7 +10,7 @@ import (
 )
 
 // Against returns the smallest point that is at least as near to the original as a baseline and not
-// larger, and by what it is better: "12 % smaller" or, if it has the same size, "3.1x closer" by
+// larger, and by what it is better: "12 % smaller" or, if it has the same size, "3.1x lower KL" by
 // the KL divergence, or "as good" or "equal" where [objective.Ranks] does not rank them. ok is false
 // if there is no such point, or if either was not measured.
 // In a run that knows the speed of its models, the point is no slower either.
@@ -33,7 +33,7 @@ func (f Front) Against(b Baseline) (p Point, by string, ok bool) {
 	case b.HeldOut.KL.Value < objective.AsGood:
 		by = "as good"
 	case objective.Ranks(p.HeldOut.KL, b.HeldOut.KL): // infinite for a point without any loss
-		by = fmt.Sprintf("%.2gx closer", times)
+		by = fmt.Sprintf("%.2gx lower KL", times)
 	default:
 		by = "equal"
 	}
@@ -60,23 +60,23 @@ func (f Front) Worth(bytes int64, m *Measured, uniform string) string {
 			larger = &f.Baselines[i]
 		}
 		if b.ID == uniform && farther {
-			all = append(all, fmt.Sprintf("Uniform levels of the same size are %.2g times as far from the original.", times))
+			all = append(all, fmt.Sprintf("A uniformly compressed model of the same size has %.2g times the KL divergence.", times))
 		}
 	}
 	if larger != nil {
-		than := fmt.Sprintf("It is closer to the original than the types of %s's preset %s, which take %.0f %% more space.",
+		than := fmt.Sprintf("It is closer to the original than the quantization types of %s's preset %s, which take %.0f %% more space.",
 			export.PresetOf(larger.Presets()[0]), larger.Presets()[0], max(1, 100*(float64(larger.Bytes)/float64(bytes)-1)))
 		if !objective.Ranks(larger.HeldOut.KL, m.KL) {
 			than = strings.Replace(than, "closer to the original than", "as good as", 1)
 		}
 		if objective.SameSize(larger.Bytes, bytes) {
-			than = fmt.Sprintf("The types of %s's preset %s, of the same size, are %.2g times as far from the original.",
+			than = fmt.Sprintf("At the same size, the quantization types of %s's preset %s give %.2g times the KL divergence.",
 				export.PresetOf(larger.Presets()[0]), larger.Presets()[0], larger.HeldOut.KL.Value/m.KL.Value)
 		}
 		all = append([]string{than}, all...)
 	}
 	if m.KL.Value < objective.AsGood {
-		all = append(all, "Among models that are as good as the original here, size and speed decide.")
+		all = append(all, "When several models are as good as the original on this text, choose by size and speed.")
 	}
 	return strings.Join(all, " ")
 }
@@ -105,6 +105,6 @@ func (f Front) HealingChoice() string {
 	if answer.Baseline != "" {
 		kind = ", the baseline " + answer.Baseline + ","
 	}
-	return fmt.Sprintf("%s%s is the best of %d mixes after healing; before it, %s was better (KL %.4f, not %.4f)",
+	return fmt.Sprintf("%s%s is the best of %d configurations after healing; before healing, %s was better (KL %.4f, not %.4f)",
 		answer.ID, kind, len(f.Mixes), f.Mixes[0].ID, f.Mixes[0].HeldOut.KL.Value, answer.HeldOut.KL.Value)
 }

@@ -21,10 +21,10 @@ func TestWorth(t *testing.T) {
 		uniform string
 		want    string
 	}{
-		{0.01, "u", "It is closer to the original than the types of llama.cpp's preset Q4_K_M, which take 30 % more space. Uniform levels of the same size are 3 times as far from the original."},
-		{0.01, "", "It is closer to the original than the types of llama.cpp's preset Q4_K_M, which take 30 % more space."},
-		{0.02, "u", "Uniform levels of the same size are 1.5 times as far from the original."},
-		{0.004, "", "It is as good as the types of llama.cpp's preset Q5_K_M, which take 50 % more space. Among models that are as good as the original here, size and speed decide."},
+		{0.01, "u", "It is closer to the original than the quantization types of llama.cpp's preset Q4_K_M, which take 30 % more space. A uniformly compressed model of the same size has 3 times the KL divergence."},
+		{0.01, "", "It is closer to the original than the quantization types of llama.cpp's preset Q4_K_M, which take 30 % more space."},
+		{0.02, "u", "A uniformly compressed model of the same size has 1.5 times the KL divergence."},
+		{0.004, "", "It is as good as the quantization types of llama.cpp's preset Q5_K_M, which take 50 % more space. When several models are as good as the original on this text, choose by size and speed."},
 		{0.029, "u", ""},
 		{0.04, "u", ""},
 		{0, "u", ""},
@@ -52,8 +52,8 @@ func TestAgainst(t *testing.T) {
 		kl     float64
 		id, by string
 	}{
-		{9000, 0.05, "", ""}, {9990, 0.09, "a", "3x closer"}, {10000, 0.09, "a", "3x closer"}, {10000, 0.03, "a", "equal"}, {12500, 0.03, "a", "20 % smaller"},
-		{20010, 0.04, "a", "50 % smaller"}, {20010, 0.02, "b", "2x closer"}, {20200, 0.02, "b", "1 % smaller"}, {29000, 0.005, "", ""}, {29900, 0.005, "c", "as good"},
+		{9000, 0.05, "", ""}, {9990, 0.09, "a", "3x lower KL"}, {10000, 0.09, "a", "3x lower KL"}, {10000, 0.03, "a", "equal"}, {12500, 0.03, "a", "20 % smaller"},
+		{20010, 0.04, "a", "50 % smaller"}, {20010, 0.02, "b", "2x lower KL"}, {20200, 0.02, "b", "1 % smaller"}, {29000, 0.005, "", ""}, {29900, 0.005, "c", "as good"},
 	} {
 		b := Baseline{Compressed: Compressed{HeldOut: scored(c.kl)}, Kinds: []string{"Q4_K_M"}}
 		b.Bytes = c.bytes
@@ -68,7 +68,7 @@ func TestAgainst(t *testing.T) {
 	}
 	f.Baselines = []Baseline{{Compressed: Compressed{ID: "q3", HeldOut: scored(0.02)}, Kinds: []string{"Q3_K_S"}}}
 	f.Baselines[0].Bytes = 19990
-	want := "The types of llama.cpp's preset Q3_K_S, of the same size, are 2 times as far from the original."
+	want := "At the same size, the quantization types of llama.cpp's preset Q3_K_S give 2 times the KL divergence."
 	if got := f.Worth(20000, scored(0.01), ""); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}

@@ -27,7 +27,7 @@ func (h *Host) Acquire(ctx context.Context, key evaluator.Key) (*evaluator.Slot,
 		return nil, why // nor is it a file that llama.cpp reads
 	}
 	if err != nil {
-		return nil, fmt.Errorf("evaluator %s does not know the model, and %w", evaluator.Engine, err)
+		return nil, fmt.Errorf("evaluator %s does not support the model, and %w", evaluator.Engine, err)
 	}
 	return s, nil
 }
@@ -57,7 +57,8 @@ func (h *Host) Slot(ctx context.Context, r *rundir.Run) (*evaluator.Slot, error)
 	}
 	if now := s.Computes(); now != r.Prepared.Evaluator {
 		h.Pool.Release(s)
-		return nil, fault.Mark(fault.ErrChanged, fmt.Errorf("the run began with %s, whose scores cannot be compared with those of %s: --llama names a folder with libraries", r.Prepared.Evaluator, now))
+		return nil, fault.Mark(fault.ErrChanged, fmt.Errorf("the run began with %s, whose scores cannot be compared with "+
+			"those of %s: point --llama to the libraries that the run began with", r.Prepared.Evaluator, now))
 	}
 	return s, nil
 }

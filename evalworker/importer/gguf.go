@@ -45,7 +45,7 @@ func sameModel(ck, theirs *model.Checkpoint) error {
 		return err
 	}
 	if got, want := blocks(theirs.Config()), blocks(ck.Config()); got != want {
-		return fmt.Errorf("a file of another model: it has %d blocks, not %d", got, want)
+		return fmt.Errorf("the file is from another model: it has %d layers, not %d", got, want)
 	}
 	optional := ck.OptionalTensors()
 	for _, want := range ck.Config().Tensors() {
@@ -58,13 +58,13 @@ func sameModel(ck, theirs *model.Checkpoint) error {
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("a file of another model: %w", err)
+			return fmt.Errorf("the file is from another model: %w", err)
 		}
 		switch rows, _ := w.Shape(); {
 		case rows != own.Rows():
-			return fmt.Errorf("a file of another model: %s has %d rows, not %d", own.Name, rows, own.Rows())
+			return fmt.Errorf("the file is from another model: %s has %d rows, not %d", own.Name, rows, own.Rows())
 		case len(own.Shape) == 1 && !sameVector(own, w[0].Tensor):
-			return fmt.Errorf("a file of another model, or with scales folded in: %s has other values", own.Name)
+			return fmt.Errorf("the file is from another model, or has scales folded in: %s has different values", own.Name)
 		}
 	}
 	return nil

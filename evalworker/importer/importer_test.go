@@ -168,7 +168,7 @@ func TestRefused(t *testing.T) {
 	}
 	singles := safetensors.Header(map[string]string{down + "/3": "9"}, []safetensors.Entry{{Name: down + "/3", Type: "F32", Shape: []int{0}}}, 0, 8)
 	for want, paths := range map[string][]string{
-		"3 blocks, not 2":                    {like(modeltest.Model{Layers: 3, FFN: 64})},
+		"3 layers, not 2":                    {like(modeltest.Model{Layers: 3, FFN: 64})},
 		"has the shape [96 32], not [64 32]": {like(modeltest.Model{Layers: 2, FFN: 96})},
 		"model.norm.weight has other values": {like(modeltest.Model{Layers: 2, FFN: 64}, func(w map[string][]float32) { w["model.norm.weight"][3] *= 2 })},
 		down + " do not resemble":            {like(modeltest.Model{Layers: 2, FFN: 64}, func(w map[string][]float32) { slices.Reverse(w[down+".weight"]) })},
@@ -177,7 +177,7 @@ func TestRefused(t *testing.T) {
 		"truncated":                          {fileOf(t, "cut.gguf", data[:len(data)-100])},
 		"import them under two names":        {good, theirGGUF(t, ck, "b-Q4_0.gguf", packed.Q4_0, 1.02)},
 		"want a matrix of the model":         {one("model.layers.9.mlp.down_proj/3", w, "9")},
-		"no number of bytes":                 {one(down+"/3", w, "")},
+		"no entry with its size in bytes":    {one(down+"/3", w, "")},
 		"4 bytes for 2048 weights":           {one(down+"/3", w, "4")},
 		"128 bits per weight":                {one(down+"/3", w, "32768")},
 		`its size as "tensor(896)"`:          {one(down+"/3", w, "tensor(896)")},

@@ -92,5 +92,5 @@ func TestSpace(t *testing.T) {
 	require.ErrorContains(t, err, "has no import a")
 	importAs(t, ck, banks, "a", theirGGUF(t, ck, "Q4_0.gguf", packed.Q4_0, 1))
 	_, _, err = space.Of(ck, job)
-	require.ErrorContains(t, err, "imported from other files")
+	require.ErrorContains(t, err, "imported from different files")
 }

@@ -69,7 +69,7 @@ func readSafetensors(ck *model.Checkpoint, name, path string, put putFunc) error
 // fraction of a byte counts as a whole one.
 func parseBytes(text string) (int64, error) {
 	if text == "" {
-		return 0, errors.New("the metadata have no number of bytes under its name")
+		return 0, errors.New("the metadata has no entry with its size in bytes")
 	}
 	bytes, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
 	if err != nil || math.IsNaN(bytes) || math.Abs(bytes) > 1<<53 {

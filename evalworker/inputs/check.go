@@ -54,10 +54,10 @@ type Searched struct {
 func Search(ck *model.Checkpoint, job jobs.Run) (out Searched, err error) {
 	c := ck.Config()
 	if c.Listed() && job.Runtime().Format == "hf" {
-		return out, fault.Job("--deployable %s: %s is written as GGUF or for MLX only", job.Deployable, c.Family())
+		return out, fault.Job("--deployable %s: %s can only be exported as GGUF or for MLX", job.Deployable, c.Family())
 	}
 	if c.Listed() && job.Space == jobs.SpaceDrop {
-		return out, fault.Job("--space %s: no blocks can be left out of %s", job.Space, c.Family())
+		return out, fault.Job("--space %s: no layers can be dropped from %s", job.Space, c.Family())
 	}
 	if job.Heal != "" {
 		if c.Listed() && evaluator.InEngine(c) {

@@ -39,7 +39,7 @@ func parseImatrix(name string, data []byte, c model.Config) (squares map[string]
 		return nil, nil, fault.Job("--imatrix: %s: %w", name, err)
 	}
 	if at := slices.IndexFunc(f.Entries, func(e imatrix.Entry) bool { return len(e.Counts) > 1 && strings.Contains(e.Tensor, "_exps.") }); at >= 0 && c.Experts.Count == 0 {
-		return nil, nil, fault.Job("--imatrix: %s is not of this model, which has no experts: it has %s", name, f.Entries[at].Tensor)
+		return nil, nil, fault.Job("--imatrix: %s does not belong to this model, which has no experts: it has %s", name, f.Entries[at].Tensor)
 	}
 	squares = map[string][][]float64{}
 	known, idle := 0, c.Idle()
@@ -49,7 +49,7 @@ func parseImatrix(name string, data []byte, c model.Config) (squares map[string]
 		}
 		all, err := f.MeanSquares(m.Tensor, m.Count, m.Cols)
 		if err != nil {
-			return nil, nil, fault.Job("--imatrix: %s is not of this model: %w", name, err)
+			return nil, nil, fault.Job("--imatrix: %s does not belong to this model: %w", name, err)
 		}
 		mean := builder.MeanInputs(all)
 		if mean == nil && c.Inside(m) && !idle[m.Name] {
@@ -68,7 +68,7 @@ func parseImatrix(name string, data []byte, c model.Config) (squares map[string]
 		squares[m.Name] = all
 	}
 	if known == 0 || len(lacks) > known { // names and widths of some matrices may agree by chance
-		return nil, nil, fault.Job("--imatrix: %s is not of this model: it says nothing of %s and %d others", name, lacks[0], len(lacks)-1)
+		return nil, nil, fault.Job("--imatrix: %s does not belong to this model: it has no entry for %s and %d others", name, lacks[0], len(lacks)-1)
 	}
 	return squares, lacks, nil
 }
@@ -92,7 +92,7 @@ func ImatrixSquares(r *rundir.Run, c model.Config) (map[string][][]float64, erro
 		return nil, fmt.Errorf("evalworker: %w", err)
 	}
 	if durable.Digest(data) != r.Prepared.Imatrix {
-		return nil, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s is not the importance file that the run began with", name))
+		return nil, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s is not the importance matrix that the run began with", name))
 	}
 	squares, _, err := parseImatrix(name, data, c)
 	return squares, err

@@ -64,7 +64,7 @@ func WriteText(ctx context.Context, s *evaluator.Slot, job jobs.Run, report payl
 		return nil
 	}
 	o := TextOptions(job)
-	progress := payload.Progress{Total: int64(o.Texts * o.Tokens), Unit: "tokens", Note: "the model writes its text"}
+	progress := payload.Progress{Total: int64(o.Texts * o.Tokens), Unit: "tokens", Note: "generating calibration data"}
 	err := selftext.Write(ctx, s, job.Text, o, report.Count(progress))
 	if err == nil {
 		copyText(ctx, job.Text, textCopy(s, job, o))

@@ -47,6 +47,7 @@ func checkSpeed(r *rundir.Run, c model.Config) error {
 			usual = name
 		}
 	}
-	return fault.Mark(search.ErrUnreachable, fmt.Errorf("--speed %v: the fastest mix%s makes %v tokens a second on this device; it has %.2f bits a weight, most of them %s, whatever that does to the answers",
+	return fault.Mark(search.ErrUnreachable, fmt.Errorf("--speed %v: the fastest configuration%s generates %v tokens per second on "+
+		"this device, regardless of quality; it has %.2f bits per weight, mostly in %s",
 		strconv.FormatFloat(r.Job.Speed, 'f', -1, 64), of, math.Floor(10*most)/10, r.Space.BitsPerWeight(fastest), usual))
 }

@@ -66,7 +66,7 @@ func cacheOptionsOf(job jobs.Run, h export.Holding) (o cacheOptions, err error) 
 	if other {
 		names, known = own, func(name string) error {
 			if !slices.Contains(own, name) {
-				return fmt.Errorf("%s has no cache of type %q: want %s", job.Deployable, name, strings.Join(own, ", "))
+				return fmt.Errorf("%s has no KV cache of type %q: want %s", job.Deployable, name, strings.Join(own, ", "))
 			}
 			return nil
 		}
@@ -217,7 +217,7 @@ func priceCache(ctx context.Context, h *host.Host, r *rundir.Run, s *evaluator.S
 	if len(lacks) == 0 {
 		return nil
 	}
-	count := report.Count(payload.Progress{Total: int64(len(variants) + 1), Unit: "types", Note: "what smaller caches cost"})
+	count := report.Count(payload.Progress{Total: int64(len(variants) + 1), Unit: "types", Note: "measuring KV cache types"})
 	count(0)
 	windows := [][]int32{text}
 	teacher, err := s.Teacher(ctx, windows, func() { count(0) })

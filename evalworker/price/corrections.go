@@ -91,7 +91,7 @@ func (c *costMeasurer) correct(ctx context.Context, text Text) error {
 	if target == nil || err != nil {
 		return err
 	}
-	c.progress.Note = "whole mixes"
+	c.progress.Note = "scoring whole configurations"
 	c.report(c.progress)
 	table, err := singlePrices(c.run, c.bank, text, false)
 	if err != nil {

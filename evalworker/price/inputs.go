@@ -47,7 +47,7 @@ func addInputPrices(products []float64, levels []level.Level, b *bank.Bank, text
 			}
 			c, ok := costs[by.String()]
 			if !ok {
-				return fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s has no price of inputs in %v of %s", b.Dir(), by, module))
+				return fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s has no estimated KL cost for %v inputs of %s", b.Dir(), by, module))
 			}
 			for j, other := range levels {
 				if other.KernelInputs(rotation) == by {

@@ -171,7 +171,7 @@ func (c *costMeasurer) measure(ctx context.Context, text Text) error {
 	if maps.DeleteFunc(lacks, func(unit string, _ []level.Level) bool { return scoredAlone(c.run, unit) }); len(lacks) == 0 {
 		return nil
 	}
-	c.progress.Note = "running the text forward and back"
+	c.progress.Note = "computing gradients"
 	c.report(c.progress)
 	loss := evaluator.Loss{Predictions: 1, Draw: 1 + uint64(text.Numbers[0])}
 	want := func(module string) bool { return lacks[module] != nil }
@@ -200,7 +200,8 @@ func checkFinite(module string, costs map[string]bank.Cost) error {
 			sum += float64(x)
 		}
 		if math.IsNaN(sum) || math.IsInf(sum, 0) {
-			return fault.NotFinite("the error of rounding %s is not finite: its weights, inputs or gradients are too large for float32, so the model's file may be damaged", module)
+			return fault.NotFinite("the quantization error of %s is not finite: its weights, inputs or "+
+				"gradients are too large for float32, so the model's file may be damaged", module)
 		}
 	}
 	return nil

@@ -249,7 +249,7 @@ func sampledTable(r *rundir.Run, b *bank.Bank, texts []Text) (*search.Table, err
 				for i, l := range r.Levels[at] {
 					c, ok := costs[l.String()]
 					if !ok && slices.Contains(p.levels, l) {
-						return nil, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s has no price of level %s of %s", b.Dir(), l, module))
+						return nil, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: %s has no estimated KL cost for level %s of %s", b.Dir(), l, module))
 					}
 					if slices.Contains(p.levels, l) { // another run may have priced more
 						changes[i], errors[i] = append(changes[i], c.Segments...), errors[i]+c.Error

@@ -92,7 +92,8 @@ func SplitMemory(ctx context.Context, h *host.Host, r *rundir.Run, report payloa
 		if err := checkMemory(holding, r.Space, r.Job, o, length, trained); err != nil {
 			return fault.Mark(fault.ErrJob, err)
 		}
-		return fault.Job("--speed %v: within %s the fastest weights and cache make %v tokens a second when half of a context of %d tokens is full; a shorter --context is faster",
+		return fault.Job("--speed %v: within %s the fastest weight and KV cache types generate %v tokens "+
+			"per second when half of a context of %d tokens is full; a shorter --context is faster",
 			r.Job.Speed, r.Job.Memory, mostSpeed(r, all, memory, reads), length)
 	}
 	pair := all[best]
@@ -160,7 +161,7 @@ func checkMemory(h export.Holding, s *search.Space, job jobs.Run, o cacheOptions
 	h = h.With(s.Bytes(smallest))
 	all := o.pairs(h, length)
 	if len(all) == 0 {
-		return errors.New("--cache-types: the heads of the model are not whole blocks of them")
+		return errors.New("--cache-types: the model's head dimension is not a multiple of the block size of these types")
 	}
 	pair := slices.MinFunc(all, func(a, b pricedPair) int { return cmp.Compare(a.beside, b.beside) })
 	least, err := h.At(length, pair.keys, pair.values)
@@ -170,7 +171,7 @@ func checkMemory(h export.Holding, s *search.Space, job jobs.Run, o cacheOptions
 	if least.Total() <= memory {
 		return nil
 	}
-	need := fmt.Sprintf("%d tokens of context take at least %s: weights %s, cache %s", length, sizeText(least.Total()), sizeText(least.Weights), sizeText(least.Cache))
+	need := fmt.Sprintf("%d tokens of context take at least %s: weights %s, KV cache %s", length, sizeText(least.Total()), sizeText(least.Weights), sizeText(least.Cache))
 	if least.Compute > 0 {
 		need += ", buffers " + sizeText(least.Compute)
 	}

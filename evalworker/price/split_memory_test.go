@@ -128,11 +128,11 @@ func TestSmallBatch(t *testing.T) {
 // the model was not trained for.
 func TestMemoryTooSmall(t *testing.T) {
 	for want, change := range map[string]func(*jobs.Run){
-		"--memory 2.9MB: 512 tokens of context take at least":  func(j *jobs.Run) { j.Memory = "2.9MB" },
-		"--context 256 would fit":                              func(j *jobs.Run) { j.Memory = "2.9MB" },
-		`--cache-types: llama.cpp has no cache of type "q6_K"`: func(j *jobs.Run) { j.CacheTypes = []string{"f16", "q6_K"} },
-		`--cache-types: vllm has no cache of type "q8_0"`:      func(j *jobs.Run) { j.Deployable, j.CacheTypes = jobs.DeployableVLLM, []string{"q8_0"} },
-		"--context: 65536 tokens are more than the":            func(j *jobs.Run) { j.Context = "64k" },
+		"--memory 2.9MB: 512 tokens of context take at least":     func(j *jobs.Run) { j.Memory = "2.9MB" },
+		"--context 256 would fit":                                 func(j *jobs.Run) { j.Memory = "2.9MB" },
+		`--cache-types: llama.cpp has no KV cache of type "q6_K"`: func(j *jobs.Run) { j.CacheTypes = []string{"f16", "q6_K"} },
+		`--cache-types: vllm has no KV cache of type "q8_0"`:      func(j *jobs.Run) { j.Deployable, j.CacheTypes = jobs.DeployableVLLM, []string{"q8_0"} },
+		"--context: 65536 tokens are more than the":               func(j *jobs.Run) { j.Context = "64k" },
 	} {
 		job := jobs.Run{Memory: "20MB", Context: "512"}
 		change(&job)

@@ -80,7 +80,7 @@ func ruleOut(h *host.Host, r *rundir.Run) error {
 	}
 	for _, t := range r.Targets() {
 		if err := r.Space.CheckTarget(t); err != nil {
-			return fault.Job("%s; without them: %w; ask for a larger size, or add smaller --types", space.OverflowNotes(overflows)[0], err)
+			return fault.Job("%s; without those types: %w; ask for a larger size, or add smaller --types", space.OverflowNotes(overflows)[0], err)
 		}
 	}
 	return durable.PublishJSON(r.Folder, jobdir.Overflows, overflows)

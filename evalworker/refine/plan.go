@@ -130,9 +130,9 @@ func (p *planner) windows(s *evaluator.Slot, left time.Duration, spent bool) (n 
 	r, c := p.run, s.Config()
 	switch {
 	case !evaluator.InEngine(c):
-		return 0, "refining needs the program's own engine, which does not compute this model"
+		return 0, "refinement needs the built-in engine, which does not support this model"
 	case r.Prepared.Evaluator != "" && r.Job.Refine == jobs.RefineAuto && left == 0:
-		return 0, "the engine would refine on the CPU, which is slow beside llama.cpp on a card; --time or --refine 16k asks for it"
+		return 0, "refinement runs on the CPU, which is slow compared with llama.cpp on a GPU; request it with --time or --refine 16k"
 	}
 	most, seconds := 0, 0.0 // windows so far, and the time for a window of all answers
 	for _, answer := range p.answers {
@@ -148,13 +148,13 @@ func (p *planner) windows(s *evaluator.Slot, left time.Duration, spent bool) (n 
 			return 0, ""
 		}
 		if left > 0 && len(done) > 1 && p.all.Best(last.Levels) != nil && p.all.Best(last.Levels).Bank != last.Bank {
-			return 0, "more text has not made the file better, so the rest of the time is not used"
+			return 0, "more calibration data did not improve the file, so the remaining time is not used"
 		}
 		most, seconds = max(most, last.Windows()), seconds+last.Verdict.Seconds/float64(last.Windows())
 	}
 	n = int(min(left.Seconds()/(writingCost*seconds), float64(jobs.MostRefineTokens/r.Prepared.SeqLen)))
 	if left > 0 && !spent && 2*most*r.Prepared.SeqLen <= jobs.MostRefineTokens {
-		note = fmt.Sprintf("twice the text would take about %v, more than is left of --time", time.Duration(2*float64(most)*writingCost*seconds+1)*time.Second)
+		note = fmt.Sprintf("refining on twice as much text would take about %v, more than is left of --time", time.Duration(2*float64(most)*writingCost*seconds+1)*time.Second)
 	}
 	if _, free, known := machine.DiskOf(r.Folder); known && int64(n) > free/2/stateBytes(c, int64(r.Prepared.SeqLen)) {
 		n = int(free / 2 / stateBytes(c, int64(r.Prepared.SeqLen)))

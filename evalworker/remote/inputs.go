@@ -139,7 +139,7 @@ func (m *Config) sendInputs(ctx context.Context, inputs map[string]input) error 
 				path := filepath.Join(p.root, filepath.FromSlash(name))
 				now, err := m.digest(path)
 				if err == nil && now != digest {
-					err = fmt.Errorf("%s has changed while the job was handed over; do that again", path)
+					err = fmt.Errorf("%s changed while the job was being submitted; submit it again", path)
 				}
 				if err == nil {
 					err = m.Store.AddFile(ctx, digest, path)
@@ -216,7 +216,7 @@ func (p places) local(job []byte) ([]byte, error) {
 func mapValues(job []byte, replace func(string) string) ([]byte, error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(job, &doc); err != nil || len(doc.Content) == 0 {
-		return nil, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: the file of a job is no YAML: %v", err))
+		return nil, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: the job file is not valid YAML: %v", err))
 	}
 	settings := doc.Content[0].Content // keys and values in turn
 	for i := 1; i < len(settings); i += 2 {

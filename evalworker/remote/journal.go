@@ -77,10 +77,10 @@ func (m *Config) readJSON(ctx context.Context, name string, into any) error {
 // Header reads the header of a journal.
 func (m *Config) Header(ctx context.Context, name string) (h Header, err error) {
 	if !validName.MatchString(name) {
-		return h, fault.Job("%q is not the name of a folder in a store", name)
+		return h, fault.Job("%q is not the name of a directory in a store", name)
 	}
 	if err = m.readJSON(ctx, headersPrefix+name, &h); errors.Is(err, store.ErrNotFound) {
-		return h, fault.Mark(store.ErrNotFound, fmt.Errorf("the folder of the run is no longer in store %s, which was pruned or emptied; hand the job over again", m.Store))
+		return h, fault.Mark(store.ErrNotFound, fmt.Errorf("the run directory is no longer in store %s, which was pruned or emptied; submit the job again", m.Store))
 	}
 	h.Name = name
 	return h, err
@@ -177,7 +177,7 @@ func (j *journal) claim(ctx context.Context, m *Config, files map[string]file) (
 func (j *journal) content(ctx context.Context, m *Config, name string) ([]byte, error) {
 	switch f := j.files[name]; {
 	case f.Digest == "":
-		return nil, fault.Mark(store.ErrNotFound, fmt.Errorf("the folder of run %s in store %s has no %s", j.ID, m.Store, name))
+		return nil, fault.Mark(store.ErrNotFound, fmt.Errorf("the directory of run %s in store %s has no %s", j.ID, m.Store, name))
 	case store.SHA256(f.Data) == f.Digest:
 		return f.Data, nil
 	default:

@@ -87,4 +87,4 @@ func (l *Link) IsCopy(folder string) bool {
 }
 
 // ErrWithoutStore is for a worker that has neither the run folder nor the run's store.
-var ErrWithoutStore = fault.Job("the run was begun with --store, which this worker was started without")
+var ErrWithoutStore = fault.Job("the run uses --store, but this worker was started without it")

@@ -82,7 +82,7 @@ func (m *Config) awaitPrunings(ctx context.Context) (waited bool, err error) {
 			return waited, err
 		}
 		if !waited && m.Waits != nil {
-			m.Waits("the store is being pruned; the job waits for the end of that, or for a minute if the pruning was killed")
+			m.Waits("the store is being pruned; the job waits until that is done, or for a minute if the pruning was killed")
 		}
 		for _, name := range names {
 			content, err := m.Store.Get(ctx, leasesPrefix+name)

@@ -51,7 +51,7 @@ func (r *Replica) Name() string { return r.journal.Name }
 
 // ErrOvertaken is the error of a step whose files another machine has changed at the same time, as
 // a worker does that was frozen and taken for dead. The step is to be repeated.
-var ErrOvertaken = errors.New("evalworker: another machine has changed the run folder meanwhile")
+var ErrOvertaken = errors.New("evalworker: another machine has changed the run directory meanwhile")
 
 // Change calls step, which works in the folder, between taking the journal's changes and giving it
 // the folder's. Products are among them only if step may write some.

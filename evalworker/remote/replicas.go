@@ -211,7 +211,7 @@ func (l *Link) Job(ctx context.Context, name string) (job jobs.Run, err error) {
 		err = r.journal.read(ctx, l.config, -1)
 	}
 	if err == nil && r.journal.files[jobdir.RunJob].Digest == "" {
-		err = fault.Mark(store.ErrNotFound, errors.New("the job was not handed over to its end; do that again"))
+		err = fault.Mark(store.ErrNotFound, errors.New("the submission of the job was interrupted; submit it again"))
 	}
 	for _, name := range []string{jobdir.RunJob, jobdir.Limits} {
 		if err == nil && r.journal.files[name].Digest != "" {

@@ -125,7 +125,7 @@ func (l *Link) Visit(ctx context.Context, folder, digest string) (string, error)
 	}
 	r, err := rundir.Open(copied)
 	if errors.Is(err, fault.ErrUnsupported) {
-		return "", unfit("its paretopress is of an earlier version: %v", err)
+		return "", unfit("it runs an earlier version of paretopress: %v", err)
 	}
 	if err != nil {
 		return "", err

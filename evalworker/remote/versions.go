@@ -76,7 +76,7 @@ func (l *Link) fits(ctx context.Context, p parcel, r *rundir.Run) error {
 func (l *Link) claimKind(ctx context.Context, what, mine string) error {
 	first, err := l.config.Store.Claim(ctx, "kinds/"+what, []byte(mine))
 	if err == nil && string(first) != mine {
-		err = unfit("what %s computes cannot be compared with what %s does, which began", mine, first)
+		err = unfit("results from %s cannot be compared with those from %s, with which the job began", mine, first)
 	}
 	return err
 }

@@ -47,7 +47,7 @@ func ReadTimings(folder string) (map[string]report.Timing, error) {
 func AddTiming(folder string, file front.File, t report.Timing) error {
 	speed := objective.Times{Decode: int64(1e9 / t.Speed)}.Speed()
 	return errors.Join(addByModel(folder, jobdir.Timings, map[string]report.Timing{file.ID: t}),
-		writer.NoteSpeed(filepath.Join(folder, file.Path), speed+" tokens a second in llama.cpp "+t.Where()+"."))
+		writer.NoteSpeed(filepath.Join(folder, file.Path), speed+" tokens per second in llama.cpp "+t.Where()+"."))
 }
 
 // readByModel reads a file of a run with what a runtime has shown of its models. It may be missing.

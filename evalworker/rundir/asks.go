@@ -71,7 +71,7 @@ func LastStep(folder string) (int, error) {
 func (r *Run) ReadAsk(name string) (Ask, error) {
 	var a Ask
 	if !filepath.IsLocal(filepath.FromSlash(name)) {
-		return a, fault.Mark(fault.ErrCandidate, fmt.Errorf("evalworker: ask %q is not in the run folder", name))
+		return a, fault.Mark(fault.ErrCandidate, fmt.Errorf("evalworker: ask %q is not in the run directory", name))
 	}
 	if err := durable.ReadJSON(filepath.Join(r.Folder, filepath.FromSlash(name)), &a); err != nil {
 		return a, err

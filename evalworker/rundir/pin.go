@@ -31,7 +31,7 @@ func (r *Run) Pin(split corpus.Split, files map[string][]byte) error {
 	if changed := r.changed(r.retokenized(split)); changed != nil {
 		return changed
 	}
-	return fault.Mark(fault.ErrChanged, fmt.Errorf("evalworker: model, text or job are not those that the run in %s began with: %w", r.Folder, err))
+	return fault.Mark(fault.ErrChanged, fmt.Errorf("evalworker: the model, text or job has changed since the run in %s began: %w", r.Folder, err))
 }
 
 // publish writes the files of [Run.Pin]. prepared.json comes last, so that if it exists, the other

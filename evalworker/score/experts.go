@@ -64,10 +64,11 @@ func chooseExperts(ctx context.Context, h *host.Host, ck *model.Checkpoint, in w
 		}
 	}
 	if unknown != "" {
-		notes = append(notes, fmt.Sprintf("Nothing is known of what %s reads: in such blocks the experts with the largest weights stayed.", unknown))
+		notes = append(notes, fmt.Sprintf("No activation statistics exist for %s, so in such layers the experts with the largest weights were kept.", unknown))
 	}
 	if unread > 0 {
-		notes = append(notes, fmt.Sprintf("No token reached %d of the %d experts that stayed: a longer text, or one of more kinds, would tell which are needed.", unread, in.Experts*len(outputs)))
+		notes = append(notes, fmt.Sprintf("No token reached %d of the %d experts that were kept. "+
+			"Longer or more varied calibration data would show which are needed.", unread, in.Experts*len(outputs)))
 	}
 	return keep, notes, nil
 }
@@ -118,14 +119,15 @@ func expertsByFile(ctx context.Context, h *host.Host, ck *model.Checkpoint, name
 		m := outputs[i]
 		squares, err := f.MeanSquares(m.Tensor, m.Count, m.Cols)
 		if err != nil {
-			return fault.Job("--importance-from: %s is not of this model: %w", name, err)
+			return fault.Job("--importance-from: %s does not belong to this model: %w", name, err)
 		}
 		if squares == nil {
 			return nil
 		}
 		known, _ := f.Entry(m.Tensor)
 		if len(known.Counts) != m.Count {
-			return fault.Job("--importance-from: %s does not say how many tokens reached each expert, as files of llama.cpp's older format: give one in GGUF's form, or a --text", name)
+			return fault.Job("--importance-from: %s does not say how many tokens reached each expert "+
+				"(llama.cpp's older format lacks this): give an importance matrix in GGUF format, or --text", name)
 		}
 		last, err := model.Dense(ck, m.Name)
 		if err != nil {
@@ -143,7 +145,7 @@ func expertsByFile(ctx context.Context, h *host.Host, ck *model.Checkpoint, name
 		}
 	}
 	if err == nil && len(importance) == 0 {
-		err = fault.Job("--importance-from: %s has nothing of %s: it is of another model", name, outputs[0].Tensor)
+		err = fault.Job("--importance-from: %s has no entry for %s: it belongs to another model", name, outputs[0].Tensor)
 	}
 	return importance, err
 }

@@ -201,8 +201,9 @@ func checkForeign(x *writer.Subject, in writer.Input) error {
 		return err
 	}
 	runtime := cmp.Or(in.Runtime, jobs.DeployableTransformers)
-	return fault.Job("evalworker: the levels are types of %s, which %s does not load: the folder would have 16 bits per weight. A compressed one comes from "+
-		"`paretopress run --model %s --deployable %s --target bpw=%.1f`; --simulated writes the one in 16 bits",
+	return fault.Job("evalworker: the levels are quantization types of %s, which %s does not load, so the "+
+		"checkpoint would have 16 bits per weight. For a compressed checkpoint, use "+
+		"`paretopress run --model %s --deployable %s --target bpw=%.1f`; --simulated writes the 16-bit one",
 		foreign, runtime, jobs.ShellWord(x.Slot.Key.Ref), runtime, max(bits, leastBits))
 }
 

@@ -39,10 +39,10 @@ func scoreFile(ctx context.Context, h *host.Host, in Input, report payload.Repor
 		return out, errEngineCompares
 	}
 	if all[1].GGUFPath() == "" {
-		return out, fault.Mark(fault.ErrJob, fault.Setting("teacher", "%s is not a GGUF file, which llama.cpp could run", in.Model))
+		return out, fault.Mark(fault.ErrJob, fault.Setting("teacher", "%s is not a GGUF file, so llama.cpp cannot run it", in.Model))
 	}
 	if in.Config != "" || in.Delta != "" || in.Task != "" {
-		return out, fault.Mark(fault.ErrJob, fault.Setting("teacher", "llama.cpp compares two files on a text: there is no --config, --delta or --task with it"))
+		return out, fault.Mark(fault.ErrJob, fault.Setting("teacher", "llama.cpp can only compare two files on a text: --config, --delta and --task cannot be used with it"))
 	}
 	if name := foreignMatrix(all[0], all[1]); name != "" {
 		return out, fault.Mark(fault.ErrJob, fault.Setting("teacher", "%s has no matrix like %s of %s: they are not versions of one model", in.Teacher, name, in.Model))

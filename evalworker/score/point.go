@@ -63,8 +63,10 @@ func (p *Point) Bank(h *host.Host) (*bank.Bank, error) {
 }
 
 // FoldNote tells the users of a file that scales were folded into its norms.
-const FoldNote = "Some large channels were scaled down in the norms and up in the matrices that read them, which leaves the model the same and keeps llama.cpp's kernels precise. " +
-	"LoRA adapters and importance files that were made for the original do not fit this file; `--fold none` makes one that they fit."
+const FoldNote = "Some large channels were scaled down in the norms and up in the matrices " +
+	"that read them, which does not change the model's output and keeps " +
+	"llama.cpp's kernels precise. LoRA adapters and importance matrices that were " +
+	"made for the original do not fit this file; `--fold none` makes a compatible file."
 
 // describe adds what the run says of the point to its model card.
 func (p *Point) describe(c *export.Card) {
@@ -81,7 +83,7 @@ func (p *Point) describe(c *export.Card) {
 		c.Notes = append(c.Notes, note+".")
 	}
 	if m := p.front.Shares; m != nil && p.Bytes <= m.WeightsBytes {
-		c.Notes = append(c.Notes, fmt.Sprintf("Runs within %s of memory by: `%s`", p.Run.Job.Memory, m.Start(c.Title)))
+		c.Notes = append(c.Notes, fmt.Sprintf("To run it within %s of memory: `%s`", p.Run.Job.Memory, m.Start(c.Title)))
 	}
 	if d, err := p.Run.Job.DeviceTable(); err == nil && p.Run.Job.OnDevice() {
 		how := cmp.Or(d.Device, "the device that it was made for")
@@ -91,7 +93,7 @@ func (p *Point) describe(c *export.Card) {
 		if p.front.Shares != nil {
 			how += ", when half of the context is full"
 		}
-		c.Notes = append(c.Notes, fmt.Sprintf("By the speed of its types it generates %s tokens a second (%s) on %s.", p.Speed(), p.front.OtherSpeeds(p.Bytes), how))
+		c.Notes = append(c.Notes, fmt.Sprintf("Estimated from the speed of its quantization types, it generates %s tokens per second (%s) on %s.", p.Speed(), p.front.OtherSpeeds(p.Bytes), how))
 	}
 	c.Seed = &p.Run.Job.Seed
 	add := func(name string, bytes int64, m *front.Measured) {
@@ -102,7 +104,7 @@ func (p *Point) describe(c *export.Card) {
 	add("this point, "+p.ID, p.Bytes, p.HeldOut)
 	add("dense", p.front.DenseBytes, p.front.Dense)
 	if len(c.Scores) > 0 {
-		c.Notes = append(c.Notes, "The bytes in the table of held-out scores are as the search counts them, without the metadata of the files.")
+		c.Notes = append(c.Notes, "The sizes in the table of held-out scores do not include file metadata.")
 	}
 }
 

@@ -109,7 +109,7 @@ func Questions(r *rundir.Run, part string) (task.Task, error) {
 		return all, err
 	}
 	if len(all) < 2 {
-		return nil, fault.Job("--task: one question cannot be both searched on and held out")
+		return nil, fault.Job("--task: at least two questions are needed, one for the search and one to hold out")
 	}
 	var half task.Task
 	for i, q := range all {

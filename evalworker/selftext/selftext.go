@@ -118,7 +118,7 @@ func Write(ctx context.Context, s *evaluator.Slot, path string, o Options, progr
 		all.Write(text)
 	}
 	if 2*useless > o.Texts {
-		return fault.Job("--text: the model repeats itself in %d of %d texts that it wrote for itself: give one", useless, o.Texts)
+		return fault.Job("--text: the model repeats itself in %d of %d texts that it generated as calibration data: give your own text", useless, o.Texts)
 	}
 	if err := durable.Write(path, []byte(all.String())); err != nil {
 		return err

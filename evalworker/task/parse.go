@@ -137,12 +137,12 @@ func nanAsNull(data []byte) []byte {
 // syntaxError describes the error in the JSON value at the start of rest, which is on a given line.
 func syntaxError(name string, line int, rest []byte, err error) error {
 	if !bytes.HasPrefix(rest, []byte("[")) {
-		return fmt.Errorf("%s:%d: no JSON, and no table whose first line names a column question: %w", name, line, err)
+		return fmt.Errorf("%s:%d: neither JSON nor a table with a column named question: %w", name, line, err)
 	}
 	if at, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(rest, new(any))); ok {
 		line += plaintext.Line(rest, int(at.Offset)-1) - 1
 	}
-	return fmt.Errorf("%s:%d: no list in JSON: %w", name, line, err)
+	return fmt.Errorf("%s:%d: not a JSON list: %w", name, line, err)
 }
 
 // recordsIn returns the records of a question, a list of questions, or an object with such a list.

@@ -105,7 +105,7 @@ func (s *scalar) UnmarshalJSON(data []byte) error {
 	case '"':
 		return json.Unmarshal(data, (*string)(s))
 	case '{', '[':
-		return fmt.Errorf("want a text or a number, not %.40s", data)
+		return fmt.Errorf("want a string or a number, not %.40s", data)
 	}
 	if string(data) != "null" {
 		*s = scalar(data)

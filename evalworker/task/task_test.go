@@ -77,7 +77,7 @@ func TestBadLines(t *testing.T) {
 		{`{"sentence": "a _ gap", "option1": "a", "answer": "1"}`, "at least 2 choices, not 1"},
 		{`{"question": "?", "choices": {"text": ["a", "b"], "label": ["A", "B"]}, "answerKey": "3"}`, "answer 3"},
 		{`{"question": {"stem": "?", "choices": [{"text": "a", "label": "A"}, {"text": "b"}]}, "answerKey": "A"}`, "1 of 2 choices have a label"},
-		{`{"question": "?", "choices": [["a"], "b"], "answer": 0}`, "want a text or a number"},
+		{`{"question": "?", "choices": [["a"], "b"], "answer": 0}`, "want a string or a number"},
 		{`{"text": "prose"}`, "no question"},
 		{`prose`, "invalid character"},
 	} {

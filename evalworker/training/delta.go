@@ -47,7 +47,8 @@ func ReadDelta(name string, s *evaluator.Slot) (*Delta, error) {
 		err = d.CheckModel(s.Digest())
 	}
 	if err != nil && d != nil && d.CheckModel(s.Key.Digest) == nil {
-		err = errors.New("it was trained on the source, and these levels are for the model with scales folded in: train it on them, or make them with --fold none")
+		err = errors.New("it was trained on the original weights, but these levels are for the model " +
+			"with scales folded in: train it on these levels, or build them with --fold none")
 	}
 	if err != nil {
 		return nil, fault.Job("--delta %s: %w", name, err)

@@ -111,7 +111,7 @@ func TestInstructionsInOtherFiles(t *testing.T) {
 	if want := []string{"a[bc]", "d[e]", "[abcde]", "[fgh]"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
-	for data, want := range map[string]string{`[{"prompt": 1}]`: "x.json, element 1: ", `[{`: "x.json:1: no list in JSON"} {
+	for data, want := range map[string]string{`[{"prompt": 1}]`: "x.json, element 1: ", `[{`: "x.json:1: not a JSON list"} {
 		if _, err := instructionExamples(corpus.Source{Name: "x.json", Data: []byte(data)}, ck, 5, 0); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", data, err, want)
 		}
@@ -134,7 +134,7 @@ func TestInstructionsCut(t *testing.T) {
 func TestInstructionsRefused(t *testing.T) {
 	for name, test := range map[string]struct{ template, data, want string }{
 		"empty":              {"", "\n\n", "no lines"},
-		"no JSON":            {"", "{\"prompt\": 1", "x:1: no line of JSON"},
+		"no JSON":            {"", "{\"prompt\": 1", "x:1: not a line of JSON"},
 		"another form":       {"", "{}\n", "no known fields"},
 		"no answer":          {chatML, `{"messages": [{"role": "user", "content": "a"}]}`, "nothing to learn"},
 		"nothing left":       {"", `{"prompt": "a very long prompt", "completion": "x"}`, "1 examples leave nothing"},

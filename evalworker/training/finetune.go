@@ -75,7 +75,7 @@ func (t *training) prepared() (preparedTraining, error) {
 	now.Before, now.Bytes = p.Before, p.Bytes
 	now.Text, now.Config = p.Text, p.Config // what they say is in Examples and Levels
 	if now != p {
-		return p, fault.Mark(fault.ErrChanged, fmt.Errorf("model, levels, text or options are not those that the training in %s began with", t.folder))
+		return p, fault.Mark(fault.ErrChanged, fmt.Errorf("the model, levels, text or options have changed since the training in %s began", t.folder))
 	}
 	return p, nil
 }
@@ -107,7 +107,7 @@ func (t *training) pin(ctx context.Context, report payload.Reporter) (preparedTr
 	if p.Bytes, _, err = t.levels.Bytes(t.slot.Config()); err != nil {
 		return p, err
 	}
-	if p.Before, err = t.measure(ctx, t.base, report.Noted("held-out, before")); err != nil {
+	if p.Before, err = t.measure(ctx, t.base, report.Noted("held-out score before training")); err != nil {
 		return p, err
 	}
 	return p, durable.PublishJSON(t.folder, PreparedFile, p)
@@ -230,7 +230,7 @@ func Finish(ctx context.Context, pool *evaluator.Pool, in payload.FinishFinetune
 	}
 	out.Bytes, out.Beside, out.Regrown = out.Bytes+more.Beside+more.Regrown, more.Beside, more.Regrown
 	if !in.Interim {
-		if out.After, err = t.measure(ctx, c, report.Noted("held-out, after")); err != nil {
+		if out.After, err = t.measure(ctx, c, report.Noted("held-out score after training")); err != nil {
 			return out, err
 		}
 	}

@@ -65,7 +65,7 @@ func (t *training) checkRegrowth(g sparseft.TargetModule) error {
 	}
 	l := t.levels[g.Name]
 	if _, pruned := base.Weights.(*packed.Bitmask); !pruned {
-		return fault.Job("--support %s: %s is at level %v, whose delta is stored beside it; only pruned and dense modules can have it", sparseft.Free, g.Name, l)
+		return fault.Job("--support %s: %s is at level %v, whose delta is stored beside it; only pruned and dense modules allow this setting", sparseft.Free, g.Name, l)
 	}
 	if keep, of, ok := l.Pattern(); ok {
 		return fault.Job("--support %s: a regrown weight of %s would break its pattern %d:%d; --support %s keeps it", sparseft.Free, g.Name, keep, of, sparseft.Restricted)

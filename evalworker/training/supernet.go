@@ -42,7 +42,7 @@ func readSupernet(folder string, smallest float64, s *evaluator.Slot) (*supernet
 		into any
 	}{{jobdir.Prepared, &of}, {jobdir.Space, space}, {jobdir.Costs, table}} {
 		if err := durable.ReadJSON(filepath.Join(folder, part.name), part.into); err != nil {
-			return nil, fault.Job("--subnets: %w: want the folder of a run with --space %s", err, jobs.SpaceWidth)
+			return nil, fault.Job("--subnets: %w: want the directory of a run with --space %s", err, jobs.SpaceWidth)
 		}
 	}
 	if err := space.Validate(); err != nil {

@@ -124,7 +124,7 @@ func TestSupernetMethods(t *testing.T) {
 func TestSupernetRejects(t *testing.T) {
 	other := subnets(t)
 	writeFile(t, filepath.Join(other, jobdir.Prepared), []byte(`{"model": "another"}`))
-	for want, of := range map[string]string{"is a run of another model": other, "want the folder of a run": t.TempDir()} {
+	for want, of := range map[string]string{"is a run of another model": other, "want the directory of a run": t.TempDir()} {
 		folder := supernetFolder(t, func(j *jobs.Training) { j.Subnets = of })
 		pool := evaluator.NewPool(evaluator.Options{})
 		if _, err := open(context.Background(), pool, folder); err == nil || !strings.Contains(err.Error(), want) {

@@ -100,7 +100,7 @@ func (x *Subject) peft(in Input, modules map[string]string) (p peftAdapter, err 
 		}
 	}
 	if len(d.Tensors) == 0 {
-		return p, fault.Job("writer: --delta %s: the folder has none of the modules that it changes", x.Delta.Name)
+		return p, fault.Job("writer: --delta %s: the checkpoint has none of the modules that it changes", x.Delta.Name)
 	}
 	if p.PEFT, err = d.PEFT(in.Out); err != nil {
 		return p, fault.Mark(fault.ErrJob, err)
@@ -143,7 +143,8 @@ func (in Input) writeAdapter(path string, x *Subject, plain model.Variant, made 
 	if err := training.WritePEFT(made.adapter, p.PEFT); err != nil {
 		return err
 	}
-	made.notes = append(made.notes, fmt.Sprintf("The fine-tuning is in the folder's %s/ (%d bytes), which PEFT loads (PeftModel.from_pretrained(model, %q)) and vLLM (--enable-lora --lora-modules healed=%s).",
+	made.notes = append(made.notes, fmt.Sprintf("The fine-tuning is in the subdirectory %s/ (%d bytes). Load it with PEFT "+
+		"(PeftModel.from_pretrained(model, %q)) or vLLM (--enable-lora --lora-modules healed=%s).",
 		name, p.bytes, in.adapter(), in.adapter()))
 	return nil
 }
@@ -169,7 +170,7 @@ func (x *Subject) readAdapter(s *evaluator.Slot, made exported) (model.Variant, 
 	for _, t := range read {
 		expected, ok := want[t.Name]
 		if !ok || t.Rows != expected.Rows || t.Cols != expected.Cols || t.Rank != expected.Rank || !slices.Equal(t.A, expected.A) || !slices.Equal(t.B, expected.B) {
-			return nil, fmt.Errorf("writer: read back, the adapter has other factors of %s than the delta: it was removed", t.Name)
+			return nil, fmt.Errorf("writer: the exported adapter was removed, because its factors of %s differ from the delta's when read back", t.Name)
 		}
 		dense, err := model.Dense(s.Checkpoint, t.Name)
 		if err != nil {
@@ -180,7 +181,7 @@ func (x *Subject) readAdapter(s *evaluator.Slot, made exported) (model.Variant, 
 		c[t.Name] = model.Replacement{Name: "with the adapter", Weights: w}
 	}
 	if len(c) != len(want) {
-		return nil, fmt.Errorf("writer: read back, the adapter has factors of %d modules, not of %d: it was removed", len(c), len(want))
+		return nil, fmt.Errorf("writer: the exported adapter was removed, because it has factors of %d modules instead of %d when read back", len(c), len(want))
 	}
 	return c, nil
 }

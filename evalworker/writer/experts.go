@@ -40,7 +40,7 @@ func WriteExperts(ctx context.Context, ck *model.Checkpoint, in Input, choose fu
 			return res, err
 		},
 		check: func(path string) error { return checkExperts(ck, path, keep) },
-		same:  fmt.Sprintf("%d of %d experts in each block and all else are as in the source, byte for byte", in.Experts, all.Count),
+		same:  fmt.Sprintf("the kept experts (%d of %d in each layer) and all other tensors match the source byte for byte", in.Experts, all.Count),
 	}, report)
 }
 

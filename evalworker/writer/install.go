@@ -82,7 +82,7 @@ func (in Input) checkPaths(paths ...string) error {
 		case !in.Force:
 			return fault.Job("writer: %s exists already: give another path, or --force to replace it", path)
 		case info.IsDir():
-			return fault.Job("writer: %s is a folder: give the path of a file", path)
+			return fault.Job("writer: %s is a directory: give the path of a file", path)
 		case path == in.card():
 			if !isCard(path) {
 				return fault.Job("writer: %s, where the model card belongs, is not one that an export wrote: move it away, or give another path", path)
@@ -174,7 +174,7 @@ func checkFolder(path string, force bool) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case errors.Is(err, hidden.ErrNotDir):
-		return fault.Job("writer: %s is a file: give the path of a folder", path)
+		return fault.Job("writer: %s is a file: give the path of a directory", path)
 	case err != nil:
 		return fault.Job("writer: --out: %w", err)
 	case len(entries) > 0 && !force:
@@ -204,7 +204,7 @@ func replacedIn(path string) ([]string, error) {
 // writes.
 func ownFile(err error) error {
 	if errors.Is(err, fs.ErrExist) {
-		return fault.Job("writer: %w, and not as an export wrote it: move it away, or give another path", err)
+		return fault.Job("writer: %w, and was edited or not written by an export: move it away, or give another path", err)
 	}
 	return err
 }
@@ -222,7 +222,7 @@ func (in Input) checkSources(x *Subject, paths ...string) error {
 func checkSources(sources []string, paths ...string) error {
 	for _, path := range paths {
 		if source := durable.Covers(path, sources...); source != "" {
-			return fault.Job("writer: %s is the source, or a folder that holds it (%s): give another path", path, source)
+			return fault.Job("writer: %s is the source, or a directory that holds it (%s): give another path", path, source)
 		}
 	}
 	return nil

@@ -35,7 +35,8 @@ func WriteListed(ctx context.Context, pool *evaluator.Pool, in Input, why error,
 		return out, why
 	}
 	if in.Format != FormatGGUF || in.Bank != "" || in.Delta != "" || in.Text != "" || in.Dense != "" || in.Simulated {
-		return out, fault.Job("writer: of architecture %s no more is known than the list of its matrices, which --format gguf rounds by --config: there is no other format, no --bank, --delta, --text, --dense or --simulated for it", c.Arch)
+		return out, fault.Job("writer: architecture %s can only be exported as GGUF: use --format gguf "+
+			"with --config, and without --bank, --delta, --text, --dense or --simulated", c.Arch)
 	}
 	var levels level.Assignment
 	if in.Config != "" {
@@ -49,7 +50,7 @@ func WriteListed(ctx context.Context, pool *evaluator.Pool, in Input, why error,
 			return export.RoundGGUF(path, ck, levels, o)
 		},
 		check: func(path string) error { return checkRounded(ck, path, levels) },
-		same:  "all but the matrices with a level is as in the source, byte for byte",
+		same:  "all tensors except the quantized matrices match the source byte for byte",
 	}, report)
 }
 

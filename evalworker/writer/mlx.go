@@ -23,12 +23,13 @@ func (in Input) writeMLX(path string, ck *model.Checkpoint, cand model.Variant, 
 		return exported{}, fault.Mark(fault.ErrJob, err)
 	}
 	return exported{
-		bytes: res.Bytes, format: "MLX folder; scales, biases and norms in " + res.Dtype, units: res.Units(), rounded: res.Rounded, notes: res.Notes,
+		bytes: res.Bytes, format: "MLX model; scales, biases and norms in " + res.Dtype, units: res.Units(), rounded: res.Rounded, notes: res.Notes,
 		coarse: res.Dtype == "BF16" && slices.ContainsFunc(res.Rounded, func(name string) bool { return strings.HasSuffix(name, "norm.weight") }),
 	}, nil
 }
 
 // mlxUse returns the paragraph of a card that says how to run the folder.
 func (in Input) mlxUse() string {
-	return "It is for MLX on Apple's machines. After `pip install mlx-lm`, this tries it: `mlx_lm.generate --prompt Hello --model " + filepath.Base(in.Out) + "`."
+	return "This model is for MLX on Apple silicon. To try it, run `pip " +
+		"install mlx-lm` and then `mlx_lm.generate --prompt Hello --model " + filepath.Base(in.Out) + "`."
 }

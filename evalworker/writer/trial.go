@@ -51,7 +51,7 @@ func (t Trial) String() string {
 	}
 	text += fmt.Sprintf(", over %d tokens", t.Tokens)
 	if t.worse() {
-		text += "; it is worse there than the KL of its weights says"
+		text += "; it is worse in this runtime than the KL divergence of its weights suggests"
 	}
 	return text
 }
@@ -69,7 +69,9 @@ func try(ctx context.Context, o evaluator.Options, path string, window []int32, 
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case errors.Is(err, fault.ErrNotFinite):
-		return nil, fmt.Errorf("writer: %s cannot run the file, which was removed: %w; the usual cause are large inputs of a matrix in q4_1 or q5_1, on a graphics card also q4_0, q5_0, q2_K, q4_K or q5_K: leave them out of --types or --config", runtime, err)
+		return nil, fmt.Errorf("writer: %s cannot run the file, which was removed: %w; the usual cause "+
+			"is large activations entering a matrix in q4_1 or q5_1 (on a GPU also "+
+			"q4_0, q5_0, q2_K, q4_K or q5_K): leave these types out of --types or --config", runtime, err)
 	case err != nil: // llama.cpp may be missing, or older than the model
 		return &Trial{Runtime: runtime, Skipped: err.Error()}, nil
 	}

@@ -20,9 +20,9 @@ func TestTrialWords(t *testing.T) {
 		alarming bool
 	}{
 		"ran token by token in it: NLL 3.010, its weights alone 3.000, over 255 tokens": {runtime: "it", nll: 3.01},
-		"worse there than the KL": {runtime: "it", nll: 3.29, alarming: true},
-		"did not run in it":       {runtime: "it", err: errors.New("unknown architecture"), alarming: true},
-		"not tried: none":         {err: errors.New("none")},
+		"worse in this runtime than the KL":                                             {runtime: "it", nll: 3.29, alarming: true},
+		"did not run in it":                                                             {runtime: "it", err: errors.New("unknown architecture"), alarming: true},
+		"not tried: none":                                                               {err: errors.New("none")},
 	} {
 		o := evaluator.Options{Try: func(context.Context, string, []int32, int) (string, float64, error) { return c.runtime, c.nll, c.err }}
 		trial, err := try(t.Context(), o, "", make([]int32, 512), func(payload.Progress) {})

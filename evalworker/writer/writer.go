@@ -178,7 +178,7 @@ func Write(ctx context.Context, x *Subject, in Input, report payload.Reporter) (
 		return out, err
 	}
 	if in.Cache == level.CacheFP8 {
-		report(payload.Progress{Total: 1, Note: "calibrate the cache"})
+		report(payload.Progress{Total: 1, Note: "calibrating the KV cache"})
 		if x.cache, err = x.Peaks(ctx, candidate); err != nil {
 			return out, err
 		}
@@ -303,7 +303,7 @@ func write(ctx context.Context, in Input, path string, x *Subject, cand model.Va
 		if err != nil {
 			return exported{}, fault.Mark(fault.ErrJob, err)
 		}
-		out := exported{bytes: res.Bytes, format: "Hugging Face folder, " + res.Format, units: res.Units(), rounded: res.Rounded, notes: res.Notes, modules: map[string]string{}}
+		out := exported{bytes: res.Bytes, format: "Hugging Face checkpoint, " + res.Format, units: res.Units(), rounded: res.Rounded, notes: res.Notes, modules: map[string]string{}}
 		out.activations = map[string]bool{}
 		for _, m := range res.Modules {
 			out.modules[m.Unit], out.activations[m.Unit] = m.Name, m.Activations
@@ -441,7 +441,8 @@ func (e *exported) noteInputs(cand model.Variant) {
 		}
 	}
 	if missing > 0 {
-		e.notes = append(e.notes, fmt.Sprintf("%d modules were evaluated with inputs of 8 bits, which this format does not have for their levels: the runtime takes the inputs as they are", missing))
+		e.notes = append(e.notes, fmt.Sprintf("%d modules were evaluated with 8-bit activations, which this format does "+
+			"not support for their levels: the runtime will not quantize their activations", missing))
 	}
 }
 
@@ -487,7 +488,8 @@ func (x *Subject) readBack(ctx context.Context, path string, want float64, made 
 	}
 	check.Relative = math.Abs(check.Exported-want) / math.Abs(want)
 	if !(check.Relative <= check.Tolerance) {
-		return check, fault.Mark(ErrDiffers, fmt.Errorf("writer: read back, the export has NLL %v where the candidate has %v, a relative difference of %.2g (at most %.0e is right): it was removed",
+		return check, fault.Mark(ErrDiffers, fmt.Errorf("writer: read back, the export has NLL %v where the candidate has "+
+			"%v, a relative difference of %.2g (the limit is %.0e): it was removed",
 			check.Exported, want, check.Relative, check.Tolerance))
 	}
 	return check, nil
@@ -512,7 +514,7 @@ func sameTokens(source, written *model.Checkpoint) error {
 	}
 	for _, sample := range [][]byte{[]byte(tokenSample), text.Data[:min(len(text.Data), 1<<16)]} {
 		if !slices.Equal(a.Encode(sample), b.Encode(sample)) {
-			return fault.Job("writer: read back, the export's tokenizer gives other tokens than the model's: it was removed")
+			return fault.Job("writer: the export was removed, because its tokenizer gives different tokens from the model's when read back")
 		}
 	}
 	return nil

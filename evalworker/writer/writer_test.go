@@ -133,7 +133,7 @@ func TestAdapterDiffers(t *testing.T) {
 	for _, test := range []struct {
 		what, want string
 		data       []byte
-	}{{"a sign is another", "other factors", data}, {"half of it", "cannot be read back", half}} {
+	}{{"a sign is another", "differ from the delta's", data}, {"half of it", "cannot be read back", half}} {
 		if err := errors.Join(os.Remove(made.adapter), os.WriteFile(made.adapter, test.data, 0o644)); err != nil {
 			t.Fatal(err)
 		}

@@ -135,7 +135,7 @@ func (l *lexer) tag(kind byte) error {
 	if kind == '#' {
 		end := strings.Index(l.rest, "#}")
 		if end < 0 {
-			return fmt.Errorf("line %d: a comment does not end", line+1)
+			return fmt.Errorf("line %d: a comment is not closed", line+1)
 		}
 		if end > 0 && strings.IndexByte("-+", l.rest[end-1]) >= 0 {
 			end--
@@ -166,7 +166,7 @@ func (l *lexer) raw() error {
 	for at := 0; ; at += 2 {
 		next := strings.Index(l.rest[at:], "{%")
 		if next < 0 {
-			return errors.New("a block raw does not end")
+			return errors.New("a raw block is not closed")
 		}
 		at += next
 		inside, sign := l.rest[at+2:], byte(0)
@@ -195,7 +195,7 @@ func (l *lexer) tokens(kind byte) (all []token, err error) {
 		space := len(trimmed) < len(l.rest)
 		l.skip(len(l.rest) - len(trimmed))
 		if l.rest == "" {
-			return nil, errors.New("a tag does not end")
+			return nil, errors.New("a tag is not closed")
 		}
 		signed := l.rest[0] == '-' || l.rest[0] == '+' && kind == '%'
 		if depth == 0 && (strings.HasPrefix(l.rest, closing) || signed && strings.HasPrefix(l.rest[1:], closing)) {
@@ -258,5 +258,5 @@ func unquoted(s string) (text string, size int, err error) {
 			b.WriteByte(s[i])
 		}
 	}
-	return "", 0, errors.New("a text in quotes does not end")
+	return "", 0, errors.New("a quoted string is not closed")
 }

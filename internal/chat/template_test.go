@@ -74,9 +74,9 @@ func TestChatTemplateFails(t *testing.T) {
 		`{{ '%s %s' % messages[0].role }}`:                                                  "does not fit",
 		`{% macro f() %}{{ f() }}{% endmacro %}{{ f() }}`:                                   "macros call one another",
 		"a\n{# b\n #}\n{% endif %}":                                                         "line 4",
-		`{{ 'a`:                                                                             "line 1: a text in quotes does not end",
-		`{# a`:                                                                              "line 1: a comment does not end",
-		`{% raw %}`:                                                                         "raw does not end",
+		`{{ 'a`:                                                                             "line 1: a quoted string is not closed",
+		`{# a`:                                                                              "line 1: a comment is not closed",
+		`{% raw %}`:                                                                         "raw block is not closed",
 		`{% for`:                                                                            "",
 	} {
 		c, err := New(template, special)

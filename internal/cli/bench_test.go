@@ -135,7 +135,7 @@ func TestBenchSearch(t *testing.T) {
 			t.Errorf("the table lacks %s: %v", want, err)
 		}
 	}
-	for want, more := range map[string][]string{"not among them": {"--offspring", "5"}, "does not end in": {"--plot", "c.txt"}} {
+	for want, more := range map[string][]string{"not among these methods": {"--offspring", "5"}, "does not end in": {"--plot", "c.txt"}} {
 		if r := call(t, env, append([]string{"bench", "search", "--methods", "guided"}, more...)...); r.code != 2 || !strings.Contains(r.err, want) {
 			t.Errorf("%v: exit code %d: %s", more, r.code, r.err)
 		}

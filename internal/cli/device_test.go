@@ -56,7 +56,7 @@ func TestSpeed(t *testing.T) {
 		t.Errorf("the same job again: exit code %d, %s%s", r.code, r.out, r.err)
 	}
 	for want, args := range map[string][]string{
-		"the fastest mix makes 349.3 tokens a second on this device; it has 4.50 bits a weight, most of them q4_0": append(job, "--speed", "400"),
+		"the fastest configuration generates 349.3 tokens per second on this device, regardless of quality; it has 4.50 bits per weight, mostly in q4_0": append(job, "--speed", "400"),
 		"--speed is for GGUF files":    {"run", "--space", "sparsity", "--speed", "5"},
 		"--speed needs --method":       {"run", "--method", "nsga2", "--speed", "5"},
 		"is no file, and none of here": {"run", "--device", "phone"},
@@ -134,7 +134,7 @@ func TestMeasuredSpeed(t *testing.T) {
 	require.Equal(t, said[2], measured["device"])
 	card, err := os.ReadFile(answer["file"].(string) + ".md")
 	require.NoError(t, err)
-	require.Contains(t, string(card), "Measured speed: "+said[1]+" tokens a second in llama.cpp on ")
+	require.Contains(t, string(card), "Measured speed: "+said[1]+" tokens per second in llama.cpp on ")
 	page, err := os.ReadFile(filepath.Join(out, "report.html"))
 	require.NoError(t, err)
 	require.Contains(t, string(page), fmt.Sprint(`"timing":{"tokens_per_s":`, measured["tokens_per_s"]))

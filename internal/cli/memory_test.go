@@ -39,12 +39,12 @@ func TestModelMemory(t *testing.T) {
 // TestModelMemoryRefused checks what is said of contexts and types that cannot be.
 func TestModelMemoryRefused(t *testing.T) {
 	for want, args := range map[string][]string{
-		`--context: "8GB" is not a context`:                    {"--context", "8GB"},
-		"--context: 1048576 tokens are more than the":          {"--context", "1024k"},
-		`--cache-keys: llama.cpp has no cache of type "q6_K"`:  {"--context", "256", "--cache-keys", "q6_K"},
-		`--cache-values: llama.cpp has no cache of type "fp8"`: {"--context", "256", "--cache-values", "fp8"},
-		"--context: none is given, and memory depends on it":   {"--cache-keys", "q8_0"},
-		"--measure: llama.cpp loads GGUF files alone":          {"--context", "256", "--measure"},
+		`--context: "8GB" is not a context`:                       {"--context", "8GB"},
+		"--context: 1048576 tokens are more than the":             {"--context", "1024k"},
+		`--cache-keys: llama.cpp has no KV cache of type "q6_K"`:  {"--context", "256", "--cache-keys", "q6_K"},
+		`--cache-values: llama.cpp has no KV cache of type "fp8"`: {"--context", "256", "--cache-values", "fp8"},
+		"--context: none is given, and memory depends on it":      {"--cache-keys", "q8_0"},
+		"--measure: llama.cpp can only load GGUF files":           {"--context", "256", "--measure"},
 	} {
 		r := call(t, dataEnv(t), append([]string{"model", "info", "builtin"}, args...)...)
 		if r.code == 0 || !strings.Contains(r.err, want) || strings.Count(strings.TrimSpace(r.err), "\n") > 0 {

@@ -67,7 +67,7 @@ func Output(ctx context.Context, args []string, limit time.Duration) ([]byte, er
 	case limited.Err() != nil:
 		return nil, fmt.Errorf("%s had no result after %v", args[0], limit)
 	case errors.As(err, new(*exec.ExitError)):
-		return nil, fmt.Errorf("%s: %w, its last line was %.200q", args[0], err, LastLine(stderr))
+		return nil, fmt.Errorf("%s: %w; its last line was %.200q", args[0], err, LastLine(stderr))
 	case errors.Is(err, exec.ErrWaitDelay): // it has succeeded, and a server that it started stays
 		err = nil
 	}

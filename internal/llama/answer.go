@@ -23,7 +23,7 @@ func (s *Server) Answer(a AnswerArgs, out *[]int32) error {
 	}
 	for _, text := range a.Texts {
 		if text.At == 0 && !c.RemoveText(c.Memory(m.context), int32(text.Slot), -1, -1) {
-			return errors.New("llama.cpp cannot forget a text" + said())
+			return errors.New("llama.cpp cannot clear a sequence from its KV cache" + said())
 		}
 	}
 	if err := m.decode(a.Texts, false, nil); err != nil {

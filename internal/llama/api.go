@@ -184,7 +184,7 @@ func wrongVersion(dir, cause string) error {
 	if c.Version == nil {
 		return fmt.Errorf("llama.cpp in %s is older than version %s, which this program needs: %s", dir, oldest, installAdvice())
 	}
-	return fmt.Errorf("llama.cpp %s in %s does not fit this program (%s), which works with versions %s to %s: %s",
+	return fmt.Errorf("llama.cpp %s in %s is not compatible with this program (%s), which works with versions %s to %s: %s",
 		c.Version(), dir, cause, oldest, newest, UseRelease)
 }
 

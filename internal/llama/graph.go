@@ -101,7 +101,7 @@ func (x *computer) store(kind int32, shape ...int64) (stored, error) {
 	b := c.Alloc(s, x.backend)
 	if b == 0 {
 		c.FreeScope(s)
-		return stored{}, errors.New("the device has not enough memory for predictions" + said())
+		return stored{}, errors.New("the device does not have enough memory for predictions" + said())
 	}
 	return stored{t, s, b}, nil
 }

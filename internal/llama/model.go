@@ -125,7 +125,7 @@ func (m *loaded) newContext(texts, n int, watch uintptr) error {
 	}
 	p.store(m.cache)
 	if m.context = c.NewContext(m.model, p); m.context == 0 {
-		return fmt.Errorf("llama.cpp has no room for windows of %d tokens%s", n, said())
+		return fmt.Errorf("llama.cpp does not have enough memory for windows of %d tokens%s", n, said())
 	}
 	return nil
 }
@@ -212,7 +212,7 @@ func (m *loaded) predict(a PredictArgs) ([]float32, error) {
 		}
 	}
 	if n := m.length + len(a.Tokens); n > m.size {
-		return nil, fmt.Errorf("the text has %d tokens and the context room for %d", n, m.size)
+		return nil, fmt.Errorf("the text has %d tokens, but the context has room for %d", n, m.size)
 	}
 	if err := m.extend(a.Tokens, false, nil); err != nil {
 		return nil, err

@@ -61,7 +61,7 @@ func (m *loaded) logits(window []int32, skip, batch int, see func(node tensor, f
 		}
 	}
 	if first != len(window) {
-		return errors.New("llama.cpp gives logits for other positions than asked")
+		return errors.New("llama.cpp returned logits for positions that were not requested")
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func (s *Server) score(a ScoreArgs, t *taught) (out Scored, err error) {
 		if t != nil {
 			at := slices.IndexFunc(t.parts, func(p taughtPart) bool { return p.first <= first && first+rows <= p.first+p.rows })
 			if at < 0 {
-				return errors.New("llama.cpp has cut the window otherwise than for the dense model")
+				return errors.New("llama.cpp split the window differently for this model and the original")
 			}
 			part = t.parts[at]
 		}

@@ -164,7 +164,7 @@ func (p *Process) death() error {
 	if p.ended == nil {
 		return ErrDied
 	}
-	return fmt.Errorf("%w: %w (a lack of memory?)", ErrDied, p.ended)
+	return fmt.Errorf("%w: %w (it may have run out of memory)", ErrDied, p.ended)
 }
 
 // lastWords keeps what a child writes to standard error before it crashes.

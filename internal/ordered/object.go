@@ -38,7 +38,7 @@ func Parse(data []byte) (Object, error) {
 		return nil, err
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return nil, fmt.Errorf("the JSON object is followed by more")
+		return nil, fmt.Errorf("the JSON object is followed by more data")
 	}
 	return o, nil
 }

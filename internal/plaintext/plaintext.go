@@ -40,13 +40,13 @@ var others = []struct{ magic, name string }{
 	{"\xfd7zXZ\x00", "compressed by xz"},
 	{"BZh", "compressed by bzip2"},
 	{"7z\xbc\xaf\x27\x1c", "a 7z archive"},
-	{"PK\x03\x04", "a zip archive, as documents of Word and files of NumPy and PyTorch are"},
+	{"PK\x03\x04", "a zip archive, such as a Word, NumPy or PyTorch file"},
 	{"%PDF-", "a PDF file"},
 	{"{\\rtf", "a document in RTF"},
 	{"\xd0\xcf\x11\xe0", "a document of an old version of Office"},
 	{"PAR1", "a Parquet file; export it as JSON lines"},
 	{"ARROW1", "an Arrow file; export it as JSON lines"},
-	{"GGUF", "a GGUF file, a model"},
+	{"GGUF", "a GGUF model file"},
 	{"SQLite format 3\x00", "a SQLite database"},
 }
 
@@ -129,7 +129,7 @@ func noZero(data []byte) error {
 		return nil
 	}
 	if len(data) > 9 && data[8] == '{' && bytes.Equal(data[5:8], make([]byte, 3)) {
-		return errors.New("it is not text but a safetensors file, of weights")
+		return errors.New("it is not text but a safetensors file with model weights")
 	}
 	// Western texts in UTF-16 have a zero in nearly every character.
 	var zeros [2]int
@@ -142,7 +142,7 @@ func noZero(data []byte) error {
 	if most, least := max(zeros[0], zeros[1]), min(zeros[0], zeros[1]); len(head) >= 16 && most > len(head)/4 && 8*least < most {
 		return errors.New("it is in UTF-16 without a byte-order mark; save it as UTF-8")
 	}
-	return fmt.Errorf("it is not a text: it has a 0 at byte %d", at)
+	return fmt.Errorf("it is not a text file: it has a NUL at byte %d", at)
 }
 
 // invalid returns the index of the first byte that is not in UTF-8, in data that has one.

@@ -63,7 +63,7 @@ func TestDecode(t *testing.T) {
 		{"zip", []byte("PK\x03\x04rest"), "zip archive"},
 		{"PDF", []byte("%PDF-1.7\n"), "PDF"},
 		{"gzip", []byte("\x1f\x8b\x08"), "gzip"},
-		{"binary", []byte("abc\x00d"), "0 at byte 3"},
+		{"binary", []byte("abc\x00d"), "NUL at byte 3"},
 	} {
 		if _, err := Decode(c.data); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)

@@ -163,7 +163,7 @@ func (r *reader) value(kind uint32, key string, depth int) value {
 // Parse parses the metadata and finds the tensors of a GGUF file.
 func Parse(data []byte) (*File, error) {
 	if !bytes.HasPrefix(data, []byte("GGUF")) {
-		return nil, fault.Malformed("not a model file: it does not start with GGUF (for safetensors, give their folder)")
+		return nil, fault.Malformed("not a model file: it does not start with GGUF (for safetensors, give their directory)")
 	}
 	r := &reader{data: data, at: 4}
 	switch version := r.u32("version"); {

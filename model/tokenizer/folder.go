@@ -110,7 +110,8 @@ func (t *Folder) Vocabulary() (*Vocabulary, error) {
 		return nil, err
 	}
 	if j == nil && len(t.Files) == 0 {
-		return nil, errors.New("the folder has no tokenizer.json, tokenizer.model or vocab.json: copy the tokenizer's files into it, from the model that this one was made from")
+		return nil, errors.New("the directory has no tokenizer.json, tokenizer.model or vocab.json: copy " +
+			"the tokenizer's files into it, from the model that this one was made from")
 	}
 	cfg, err := t.settings("tokenizer_config.json")
 	if err != nil {

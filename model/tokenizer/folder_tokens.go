@@ -55,7 +55,7 @@ func (j *tokenizerJSON) bytesVocabulary(s *tokenizerSpec) *Vocabulary {
 	}
 	for _, m := range s.merges {
 		if strings.Contains(m[0]+m[1], " ") {
-			v.beyond = fault.Unsupported("a merge of %q and %q, which GGUF cannot say", m[0], m[1])
+			v.beyond = fault.Unsupported("a merge of %q and %q, which GGUF cannot represent", m[0], m[1])
 		}
 		v.Merges = append(v.Merges, m[0]+" "+m[1])
 	}
@@ -116,7 +116,7 @@ func (j *tokenizerJSON) charsVocabulary(s *tokenizerSpec) *Vocabulary {
 		}
 	}
 	if !s.fallback {
-		v.beyond = fault.Unsupported("a tokenizer of SentencePiece's kind without byte_fallback, which GGUF cannot say")
+		v.beyond = fault.Unsupported("a SentencePiece tokenizer without byte_fallback, which GGUF cannot represent")
 	}
 	for _, a := range j.Added {
 		v.Tokens[a.ID] = addedVocabularyToken(a.Content, a.Special)
@@ -171,14 +171,14 @@ func (v *Vocabulary) sameMerges(merges [][2]string) error {
 	for _, m := range merges {
 		r, ok := rank[m]
 		if !ok || r < last {
-			return fault.Unsupported("it merges %q and %q in an order that no scores stand for, which GGUF cannot say", m[0], m[1])
+			return fault.Unsupported("it merges %q and %q in an order that no token scores reproduce, which GGUF cannot represent", m[0], m[1])
 		}
 		last = r
 		delete(rank, m)
 	}
 	for _, p := range pairs {
 		if _, ok := rank[p]; ok {
-			return fault.Unsupported("it does not merge %q and %q, which GGUF cannot say", p[0], p[1])
+			return fault.Unsupported("it does not merge %q and %q, which GGUF cannot represent", p[0], p[1])
 		}
 	}
 	return nil
@@ -195,7 +195,7 @@ func (s *tokenizerSpec) spacePrefix() (bool, error) {
 		case !step.nfc && step.from == " " && step.to == spmSpace:
 			spaces = true
 		default:
-			return false, fault.Unsupported("a normalizer of SentencePiece's kind that GGUF cannot say")
+			return false, fault.Unsupported("a SentencePiece normalizer that GGUF cannot represent")
 		}
 	}
 	if m := s.meta; m != nil {
@@ -203,15 +203,15 @@ func (s *tokenizerSpec) spacePrefix() (bool, error) {
 		prefix = prefix || m.first || m.always
 	}
 	if !spaces {
-		return false, fault.Unsupported("a tokenizer that does not write spaces as %s, which GGUF cannot say", spmSpace)
+		return false, fault.Unsupported("a tokenizer that does not write spaces as %s, which GGUF cannot represent", spmSpace)
 	}
 	for _, st := range s.stages {
 		if st.name != "Metaspace" {
-			return false, fault.Unsupported("a pre-tokenizer of SentencePiece's kind that GGUF cannot say")
+			return false, fault.Unsupported("a SentencePiece pre-tokenizer that GGUF cannot represent")
 		}
 		for id, token := range s.tokens {
 			if strings.LastIndex(token, spmSpace) > 0 {
-				return false, fault.Unsupported("pre-tokenizer Metaspace that splits, with %s inside token %d, which GGUF cannot say", spmSpace, id)
+				return false, fault.Unsupported("pre-tokenizer Metaspace that splits, with %s inside token %d, which GGUF cannot represent", spmSpace, id)
 			}
 		}
 	}

@@ -40,7 +40,7 @@ func (j *tokenizerJSON) gemma4Vocabulary(s *tokenizerSpec) *Vocabulary {
 	}
 	prefix, err := s.spacePrefix()
 	if prefix || s.whole || !s.fallback {
-		err = fault.Unsupported("Gemma 4 with a space before the text, with ignore_merges or without byte_fallback, which GGUF cannot say")
+		err = fault.Unsupported("Gemma 4 with a space before the text, with ignore_merges or without byte_fallback, which GGUF cannot represent")
 	}
 	for b := range 256 {
 		if id := s.id(byteToken(byte(b))); id >= 0 {
@@ -53,7 +53,7 @@ func (j *tokenizerJSON) gemma4Vocabulary(s *tokenizerSpec) *Vocabulary {
 		// A space separates the two tokens in GGUF, and llama.cpp merges runs of line ends apart
 		// from the text between them.
 		if both := m[0] + m[1]; strings.Contains(both, " ") || strings.Contains(both, "\n") && strings.Trim(both, "\n") != "" {
-			err = cmp.Or(err, fault.Unsupported("a merge of %q and %q, which GGUF cannot say", m[0], m[1]))
+			err = cmp.Or(err, fault.Unsupported("a merge of %q and %q, which GGUF cannot represent", m[0], m[1]))
 		}
 		v.Merges = append(v.Merges, m[0]+" "+m[1])
 	}

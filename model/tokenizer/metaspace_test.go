@@ -229,11 +229,11 @@ func TestSPMRefused(t *testing.T) {
 		{"without byte_fallback", "without byte_fallback", variants["unknown"]},
 		{"bytes that are missing", "without the token <0xC3>", variants["some"]},
 		{"Metaspace that splits", "inside token 7", tiny(`"split":true`, merges)},
-		{"merges of another order", "order that no scores stand for", tiny(`"split":false`, `"a a","aa a","b b","a aa","a ▁","▁ a"`)},
+		{"merges of another order", "order that no token scores reproduce", tiny(`"split":false`, `"a a","aa a","b b","a aa","a ▁","▁ a"`)},
 		{"merges that are missing", "does not merge", []byte(strings.Replace(base, `"merges":["▁ b",`, `"merges":[`, 1))},
-		{"NFC", "a normalizer of SentencePiece's kind", []byte(strings.Replace(base, `{"type":"Prepend","prepend":"▁"}`, `{"type":"NFC"}`, 1))},
+		{"NFC", "a SentencePiece normalizer", []byte(strings.Replace(base, `{"type":"Prepend","prepend":"▁"}`, `{"type":"NFC"}`, 1))},
 		{"spaces that stay", "does not write spaces", []byte(strings.Replace(base, `,{"type":"Replace","pattern":{"String":" "},"content":"▁"}]`, `]`, 1))},
-		{"Digits", "a pre-tokenizer of SentencePiece's kind", []byte(strings.Replace(base, `"pre_tokenizer":null`, `"pre_tokenizer":{"type":"Digits"}`, 1))},
+		{"Digits", "a SentencePiece pre-tokenizer", []byte(strings.Replace(base, `"pre_tokenizer":null`, `"pre_tokenizer":{"type":"Digits"}`, 1))},
 	} {
 		f := folder(800, map[string][]byte{"tokenizer.json": test.data})
 		if _, err := f.Tokenizer(); err != nil {
@@ -310,7 +310,7 @@ func TestSPMMerges(t *testing.T) {
 			t.Fatalf("%s gives %v, want %q %v", text, got, parts, want)
 		}
 	}
-	if _, err := v.TokenizerJSON(); err == nil || !strings.Contains(err.Error(), "have one score") {
+	if _, err := v.TokenizerJSON(); err == nil || !strings.Contains(err.Error(), "have the same score") {
 		t.Errorf("equal scores: %v", err)
 	}
 }

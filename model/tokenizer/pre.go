@@ -174,7 +174,7 @@ func ggufPreName(st stages, nfc, whole bool) (string, error) {
 	var steps []string
 	for _, s := range st {
 		if s.space {
-			return "", fault.Unsupported("add_prefix_space of a byte-level tokenizer, which GGUF cannot say")
+			return "", fault.Unsupported("add_prefix_space of a byte-level tokenizer, which GGUF cannot represent")
 		}
 		steps = append(steps, s.name)
 	}

@@ -55,7 +55,7 @@ func (t *Folder) slow(vocab []byte) ([]byte, error) {
 	}
 	text, ok := t.Files["merges.txt"]
 	if !ok {
-		return nil, errors.New("the folder has vocab.json, but no merges.txt")
+		return nil, errors.New("the directory has vocab.json, but no merges.txt")
 	}
 	merges := []string{}
 	for i, line := range strings.Split(string(text), "\n") {

@@ -202,7 +202,7 @@ func (t *Folder) chatTemplates(v *Vocabulary, cfg settings) error {
 		Template string `json:"template"`
 	}
 	if err := json.Unmarshal(raw, &list); err != nil {
-		return fault.Malformed("chat_template is neither a text nor a list of named ones")
+		return fault.Malformed("chat_template is neither a string nor a list of named templates")
 	}
 	for _, n := range list {
 		v.addTemplate(n.Name, n.Template)

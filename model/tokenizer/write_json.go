@@ -80,7 +80,7 @@ func (v *Vocabulary) spmJSON(doc, model object) error {
 	for i := 1; i < len(ranks); i++ {
 		a, b := pairs[i-1][0]+pairs[i-1][1], pairs[i][0]+pairs[i][1]
 		if ranks[i-1] == ranks[i] && a != b {
-			return fault.Unsupported("tokens %q and %q have one score, so that no order of merges in tokenizer.json stands for it", a, b)
+			return fault.Unsupported("tokens %q and %q have the same score, which the merge order in tokenizer.json cannot represent", a, b)
 		}
 	}
 	steps := []object{}

@@ -32,7 +32,7 @@ func plainFile(ck *model.Checkpoint, held packed.GGMLType) (f file, remove func(
 	made, err := export.PlainGGUF(filepath.Join(dir, "model.gguf"), ck, held)
 	if err != nil {
 		remove()
-		return f, nil, fmt.Errorf("a copy of the model for llama.cpp (TMPDIR names another folder for it): %w", err)
+		return f, nil, fmt.Errorf("cannot write a copy of the model for llama.cpp (set TMPDIR to use another directory): %w", err)
 	}
 	f = file{path: made.Files[0], arch: made.Architecture}
 	for _, t := range made.Tensors {

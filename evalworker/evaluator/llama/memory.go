@@ -16,7 +16,7 @@ import (
 func Measure(ctx context.Context, o Options, ck *model.Checkpoint, n, batch int, keys, values string) (export.Memory, error) {
 	a := llama.MemoryArgs{Path: ck.GGUFPath(), Context: n, Batch: batch}
 	if a.Path == "" {
-		return export.Memory{}, fault.Job("--measure: llama.cpp loads GGUF files alone")
+		return export.Memory{}, fault.Job("--measure: llama.cpp can only load GGUF files")
 	}
 	for _, of := range []struct {
 		name string

@@ -174,7 +174,7 @@ func (m *Model) Close() {
 
 // Gradient returns an error: llama.cpp gives none.
 func (m *Model) Gradient(context.Context, [][]int32, model.Variant, evaluator.Loss, func(string) bool, func(string, evaluator.Gradient) error) (evaluator.LossValue, error) {
-	return evaluator.LossValue{}, fault.Job("llama.cpp gives no gradients: healing, training and prices from gradients need the evaluator %s", evaluator.Engine)
+	return evaluator.LossValue{}, fault.Job("llama.cpp computes no gradients: healing, training and gradient-based cost estimates need the evaluator %s", evaluator.Engine)
 }
 
 // check returns an error for windows that the model cannot read.

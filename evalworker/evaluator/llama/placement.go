@@ -98,7 +98,7 @@ func (m *Model) OnCard() bool { return m.device.GPU }
 func (m *Model) Placement() string {
 	text := m.String()
 	if m.device.GPU && m.place.blocks >= 0 {
-		text += fmt.Sprintf(", where %d of %d blocks have room", max(0, m.place.blocks-1), m.config.Layers)
+		text += fmt.Sprintf(", which holds %d of %d layers", max(0, m.place.blocks-1), m.config.Layers)
 	}
 	return text
 }

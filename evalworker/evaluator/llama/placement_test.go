@@ -76,7 +76,7 @@ func TestPartOnCard(t *testing.T) {
 	for i := range kl {
 		s := acquire(t, pool(t), evaluator.Key{Ref: dir, Evaluator: Name})
 		m := s.Evaluator.(*Model)
-		if part := strings.Contains(m.Placement(), "where 1 of "); part != (i == 1) {
+		if part := strings.Contains(m.Placement(), "which holds 1 of "); part != (i == 1) {
 			t.Fatal(m.Placement())
 		}
 		got := scores(t, s, windows, candidates(t, s.Config())[0])

@@ -30,7 +30,7 @@ type probe struct {
 // String names what is timed.
 func (p *probe) String() string {
 	if p.depth > 0 {
-		return "cache in " + p.cache.String()
+		return "KV cache in " + p.cache.String()
 	}
 	return p.kind.String()
 }

@@ -90,7 +90,7 @@ func TestRefused(t *testing.T) {
 	_, device := Loader(Options{Folder: llamatest.Libraries(t), Device: "CUDA7"})(ck, evaluator.LoadOptions{Threads: 1})
 	_, folder := Loader(Options{Folder: t.TempDir(), Getenv: os.Getenv})(ck, evaluator.LoadOptions{Threads: 1})
 	for want, err := range map[string]error{
-		"gives no gradients": gradient, `no linear module or sub-block "model.layers.9.mlp"`: unknown, "the model has 512 positions": long,
+		"computes no gradients": gradient, `no linear module or sub-block "model.layers.9.mlp"`: unknown, "the model has 512 positions": long,
 		"only evaluator engine": teacher, `no evaluator "other"`: name, "no device CUDA7": device, "--llama: ": folder,
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {

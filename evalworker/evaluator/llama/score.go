@@ -151,7 +151,7 @@ func (m *Model) scoreWindow(ctx context.Context, windows [][]int32, t *teacher, 
 			}
 		}
 	}
-	return s, errors.New("the memory for predictions of the dense model holds not one window")
+	return s, errors.New("there is not enough memory for the original model's predictions on even one window")
 }
 
 // add adds the scores of a window, from a token on, to an outcome.

@@ -104,7 +104,7 @@ func (s *Stopwatch) Types(ctx context.Context, t *device.Table, kinds []packed.G
 			return fmt.Errorf("type %v: %w", p, err)
 		}
 	}
-	if t.Busy, err = s.inTurns(ctx, turns, func(round int) { progress(len(all)+round, len(all)+mostRounds, "all in turns") }); err != nil {
+	if t.Busy, err = s.inTurns(ctx, turns, func(round int) { progress(len(all)+round, len(all)+mostRounds, "timing all types in turn") }); err != nil {
 		return err
 	}
 	bare, whole := probes[0].time, map[string]device.Rate{} // nanoseconds of the models

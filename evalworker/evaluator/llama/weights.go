@@ -76,7 +76,7 @@ func (m *Model) contents(v model.Variant) (map[string]content, error) {
 			continue
 		}
 		if l.Inputs != nil {
-			return nil, fault.Mark(fault.ErrCandidate, fmt.Errorf("%s is at level %s, which rounds activations: only the evaluator engine does that", name, l.Name))
+			return nil, fault.Mark(fault.ErrCandidate, fmt.Errorf("%s is at level %s, which quantizes activations: use --evaluator engine", name, l.Name))
 		}
 		if br, ok := m.parts[name]; ok { // without an output nothing is added
 			last := br.Modules[len(br.Modules)-1]
