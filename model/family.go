@@ -77,3 +77,6 @@ func familyNames(more ...*conversion) string {
 	}
 	return strings.Join(names, ", ")
 }
+
+// Families returns the model_type of every family whose Hugging Face checkpoints can be opened.
+func Families() []string { return strings.Split(familyNames(conversions...), ", ") }
