@@ -13,7 +13,7 @@ func mapFile(path string) (data []byte, info os.FileInfo, unmap func() error, er
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	if info, err = f.Stat(); err != nil {
 		return nil, nil, nil, err
 	}

@@ -24,7 +24,7 @@ import (
 
 func prepareAnew(t *testing.T, folder string) error {
 	w := NewWorkbench(Options{})
-	defer w.Close()
+	defer func() { _ = w.Close() }()
 	_, err := w.Prepare(t.Context(), payload.PrepareInput{Folder: folder}, runtest.Quiet)
 	return err
 }

@@ -87,6 +87,28 @@ func answersAreTexts(items []item) (byText, ambiguous bool) {
 	return byText, ambiguous && !byText
 }
 
+// countFromOne makes the answers of a file count from 1 if they cannot count from 0: none is 0, and
+// several name the position after the last choice. A single one is more likely a mistake.
+func countFromOne(items []item) bool {
+	beyond := 0
+	for _, it := range items {
+		n, err := strconv.ParseFloat(it.answer, 64)
+		if err != nil || n < 1 || n > float64(len(it.texts)) {
+			return false
+		}
+		if it.byLabel() < 0 {
+			beyond++
+		}
+	}
+	if beyond < 2 {
+		return false
+	}
+	for i := range items {
+		items[i].first, items[i].labels = 1, nil
+	}
+	return true
+}
+
 // question matches the answer to a choice.
 func (it item) question(byText bool) (Question, error) {
 	if it.answer == "" {

@@ -93,6 +93,9 @@ func parseChoices(data json.RawMessage, scored bool) (c choices, err error) {
 	if json.Unmarshal(data, &list) == nil {
 		return listedChoices(list)
 	}
+	if c.texts = pythonStrings(cell); c.texts != nil {
+		return c, nil
+	}
 	var lists struct{ Text, Label, Choices, Labels []scalar } // ARC's, then TruthfulQA's
 	if json.Unmarshal(data, &lists) == nil && len(lists.Text)+len(lists.Choices) > 0 {
 		if len(lists.Label) > 0 {
@@ -124,6 +127,31 @@ func parseChoices(data json.RawMessage, scored bool) (c choices, err error) {
 		c.first = 1
 	}
 	return c, nil
+}
+
+var (
+	pythonString = regexp.MustCompile(`'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"`)
+	pythonList   = regexp.MustCompile(`^\[\s*(?:(?:` + pythonString.String() + `)[,\s]*)+\]$`)
+)
+
+// pythonStrings reads a list of strings as Python or NumPy prints it, which is how pandas writes
+// it to a CSV file. It returns nil for any other text.
+func pythonStrings(cell string) (list []string) {
+	if !pythonList.MatchString(cell) {
+		return nil
+	}
+	for _, quoted := range pythonString.FindAllString(cell, -1) {
+		var text []rune
+		for rest := quoted[1 : len(quoted)-1]; rest != ""; {
+			char, _, tail, err := strconv.UnquoteChar(rest, quoted[0])
+			if err != nil {
+				return nil
+			}
+			text, rest = append(text, char), tail
+		}
+		list = append(list, string(text))
+	}
+	return list
 }
 
 // listedChoices reads a list of texts, or of objects with a text each.

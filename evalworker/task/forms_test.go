@@ -86,3 +86,18 @@ func TestDigestChangesOnlyWithThePrompt(t *testing.T) {
 		assert.Equal(t, same, Digest(data) == fmt.Sprintf("%x", sha256.Sum256(data)), end)
 	}
 }
+
+func TestTablesOfPublicDatasets(t *testing.T) {
+	want, err := Parse("t", []byte(strings.Repeat(`{"question":"?","choices":["w","x's","y","z"],"answer":3}`, 2)))
+	require.NoError(t, err)
+	for name, table := range map[string][2]string{
+		"no header":      {"", "?,w,x's,y,z,D\n"},
+		"counted from 1": {"question,A,B,C,D,answer\n", "?,w,x's,y,z,4\n"},
+		"NumPy":          {"question,choices,answer\n", `?,['w' 'x\'s' 'y' 'z'],3` + "\n"},
+		"Python":         {"question,choices,answer\n", `?,"['w', ""x's"", 'y', 'z']",3` + "\n"},
+	} {
+		got, err := Parse("t", []byte(table[0]+table[1]+table[1]))
+		assert.NoError(t, err, name)
+		assert.Equal(t, want, got, name)
+	}
+}

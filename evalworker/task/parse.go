@@ -58,6 +58,9 @@ func parseFile(name string, data []byte) (f file, err error) {
 		}
 	}
 	byText, ambiguous := answersAreTexts(items)
+	if !byText && countFromOne(items) {
+		f.warnings = append(f.warnings, name+": no answer is 0, so the answers are read as counting from 1")
+	}
 	unused := map[string]bool{}
 	for i, r := range records {
 		q, err := items[i].question(byText)
@@ -201,6 +204,12 @@ func openTable(data []byte) (*csv.Reader, []string) {
 		if err == nil && len(header) > 1 && slices.ContainsFunc(header, isQuestion) && !isComment(header[0]) {
 			return table, header
 		}
+	}
+	// MMLU's own files have no header.
+	mmlu := []string{"question", "A", "B", "C", "D", "answer"}
+	first, err := csv.NewReader(bytes.NewReader(data)).Read()
+	if err == nil && len(first) == len(mmlu) && slices.Contains(letters(4), first[5]) && !slices.Equal(first[2:], letters(4)) {
+		return csv.NewReader(bytes.NewReader(data)), mmlu
 	}
 	return nil, nil
 }

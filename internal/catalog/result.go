@@ -2,7 +2,10 @@ package catalog
 
 import (
 	"cmp"
+	"errors"
+	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,6 +13,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/internal/outfile"
 )
 
 // Absolute makes the paths of configurations absolute.
@@ -81,4 +85,13 @@ func (cat *Catalog) Writer(path string) (folder string, err error) {
 func (cat *Catalog) RunOf(name string) string {
 	folder, _ := cat.Writer(name) // whoever looks the name up says what is wrong with it
 	return cmp.Or(folder, name)
+}
+
+// DiffersFrom reports whether there is a file at path that is a copy of none of the originals.
+func DiffersFrom(path string, originals []string) bool {
+	sum, err := outfile.Sum(path)
+	return !errors.Is(err, fs.ErrNotExist) && !slices.ContainsFunc(originals, func(original string) bool {
+		other, err := outfile.Sum(original)
+		return err == nil && other == sum
+	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/check"
 	questions "github.com/paretopress/paretopress/evalworker/task"
+	"github.com/paretopress/paretopress/internal/catalog"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/resolve"
@@ -60,6 +61,7 @@ chance explains.`,
 
 // check checks files, or the files of a run.
 func (s *session) check(ctx context.Context, args []string, cf resolve.CheckOptions) error {
+	given := args[0]
 	if cf.Teacher == "" {
 		args[0] = s.catalog.RunOf(args[0])
 	}
@@ -72,6 +74,10 @@ func (s *session) check(ctx context.Context, args []string, cf resolve.CheckOpti
 			return err
 		}
 		cf.Teacher = run.original()
+	}
+	if given != args[0] && len(args) == 1 && catalog.DiffersFrom(given, files) {
+		s.Say("warning %s is not the file that its run wrote; repeat the run command to restore it", given)
+		run, files = nil, []string{given}
 	}
 	r, err := s.resolver.CheckFiles(ctx, files, cf)
 	if err != nil {

@@ -159,7 +159,7 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 		return fmt.Errorf("%s %s: %w", k.Name, p.ID, err)
 	}
 	if err != nil {
-		how := fmt.Sprintf("resume with: paretopress %s --resume --out %s%s", k.Command, jobs.ShellWord(p.Folder), ln.again(o.quick))
+		how := fmt.Sprintf("resume with: paretopress %s --resume --out %s%s", k.Command, jobs.ShellWord(p.Folder), ln.again(o.quick)+ln.ServerFlags())
 		return fmt.Errorf("%s %s: %w; %s", k.Name, p.ID, err, cmp.Or(o.Again, how))
 	}
 	return do.Print(b, time.Since(began))
