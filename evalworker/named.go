@@ -14,6 +14,7 @@ import (
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/internal/outfile"
 )
 
@@ -24,7 +25,7 @@ func SetNamed(folder, path string) error {
 	if path != "" {
 		return durable.Write(name, []byte(path))
 	}
-	if err := os.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+	if err := durable.Remove(name); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -33,6 +34,9 @@ func SetNamed(folder, path string) error {
 // Named returns what [SetNamed] has noted.
 func Named(folder string) string {
 	path, _ := os.ReadFile(filepath.Join(folder, jobdir.Named)) // most runs have none
+	if machine.IsForeign(string(path)) {
+		return ""
+	}
 	return string(path)
 }
 

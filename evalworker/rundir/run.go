@@ -1,6 +1,7 @@
 package rundir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,6 +15,7 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/space"
@@ -143,14 +145,23 @@ func BankDir(folder string) (string, error) {
 // bank is now.
 func (r *Run) BankDir() string {
 	name := r.Prepared.BankID()[:16]
+	own := filepath.Join(r.Folder, jobdir.Bank, name)
 	if r.Job.Bank == "" {
-		return filepath.Join(r.Folder, jobdir.Bank, name)
+		return own
 	}
-	if _, err := os.Stat(r.Job.Bank); errors.Is(err, fs.ErrNotExist) && r.Folder != "" {
-		moved := filepath.Join(r.Folder, "..", "..", filepath.Base(r.Job.Bank), name)
-		if _, err := os.Stat(moved); err == nil {
-			return moved
-		}
+	// A new data directory has no banks yet, and must not be mistaken for one that has moved.
+	_, noData := os.Stat(filepath.Dir(r.Job.Bank))
+	_, noBanks := os.Stat(r.Job.Bank)
+	if noBanks == nil || r.Folder == "" {
+		return filepath.Join(r.Job.Bank, name)
+	}
+	moved := movedBank(r.Folder, r.Job.Bank, name)
+	inData := moved == filepath.Join(r.Folder, "..", "..", filepath.Base(r.Job.Bank), name)
+	switch {
+	case machine.IsForeign(r.Job.Bank):
+		return cmp.Or(moved, own)
+	case moved != "" && (noData != nil || inData):
+		return moved
 	}
 	return filepath.Join(r.Job.Bank, name)
 }

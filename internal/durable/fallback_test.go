@@ -246,3 +246,12 @@ func TestRemoveTree(t *testing.T) {
 	require.NoError(t, removeTree(filepath.Join(dir, "missing")))
 	require.Empty(t, entryNames(t, dir))
 }
+
+// `make exfat` runs this on a disk that ignores case.
+func TestCoversOtherSpelling(t *testing.T) {
+	dir := t.TempDir()
+	lower, upper := filepath.Join(dir, "model"), filepath.Join(dir, "MODEL")
+	require.NoError(t, errors.Join(os.WriteFile(lower, nil, 0o644), os.WriteFile(upper, nil, 0o644)))
+	ignoresCase := len(entryNames(t, dir)) == 1
+	require.Equal(t, ignoresCase, Covers(upper, lower) != "")
+}

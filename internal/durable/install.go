@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/paretopress/paretopress/internal/hidden"
 )
@@ -244,7 +245,7 @@ func Covers(path string, files ...string) string {
 		}
 		for _, p := range []string{named, real} {
 			for {
-				if info, err := os.Stat(p); err == nil && os.SameFile(info, target) {
+				if info, err := os.Stat(p); err == nil && (os.SameFile(info, target) || sameButForCase(p, path)) {
 					return file
 				}
 				if p == filepath.Dir(p) {
@@ -255,4 +256,21 @@ func Covers(path string, files ...string) string {
 		}
 	}
 	return ""
+}
+
+// sameButForCase reports whether two paths, which exist, are spellings of one name on a disk that
+// ignores case. FUSE gives each spelling an inode number of its own.
+func sameButForCase(a, b string) bool {
+	b, err := filepath.Abs(b)
+	if err != nil || !strings.EqualFold(a, b) {
+		return false
+	}
+	for ; a != b && a != filepath.Dir(a); a, b = filepath.Dir(a), filepath.Dir(b) {
+		names, _ := fs.Glob(os.DirFS(filepath.Dir(a)), "*") // The pattern is valid.
+		one, other := filepath.Base(a), filepath.Base(b)
+		if one != other && slices.Contains(names, one) && slices.Contains(names, other) {
+			return false
+		}
+	}
+	return true
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
 )
@@ -324,7 +325,7 @@ func (j Run) ModelName() string {
 	if j.KnownAs != "" {
 		return j.KnownAs
 	}
-	name := filepath.Base(j.Model)
+	name := filepath.Base(machine.ToSlash(j.Model))
 	if repo, _, ok := strings.Cut(j.Model, "@"); ok && strings.HasPrefix(j.Model, "hf:") && !strings.HasSuffix(name, ".gguf") {
 		name = filepath.Base(strings.TrimPrefix(repo, "hf:"))
 	}
