@@ -212,11 +212,8 @@ check-report: ## REPORT, the report.html of a run, in headless Chromium (apt-get
 	python3 -m venv .venv-report && .venv-report/bin/pip install -q -r bench/peers/requirements-report.txt
 	.venv-report/bin/python bench/peers/check_report.py "$(REPORT)" --out .venv-report/report
 
-PAGES ?= README.md docs/guides/tutorial.md docs/explanation/searching.md docs/guides/fine-tuning.md
-examples: build ## the commands of PAGES that begin with $$, each page's in a folder of .examples (needs pip; takes some minutes)
-	rm -rf .examples
-	for page in $(PAGES); do mkdir -p .examples/$$page && sed -n 's/^    \$$ //p' $$page > .examples/$$page/commands && (cd .examples/$$page && \
-		PATH="$(CURDIR)/bin:$$PATH" PARETOPRESS_DATA="$(CURDIR)/.examples/$$page/data" sh -ex commands) || exit 1; done
+examples: ## the commands of the README and of all guides, on the built-in model (takes some minutes)
+	$(GO) test ./internal/cli -count=1 -timeout 30m -run TestGuides -all-guides -v
 
 speed: peers ## the forward pass beside PyTorch's, in alternating rounds (PARETOPRESS_SMOLLM2 names the .gguf file)
 	$(GO) test -c -o .venv/engine.test ./engine

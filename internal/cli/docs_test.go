@@ -45,8 +45,8 @@ func documented(page, program string) [][]string {
 }
 
 // TestDocumentedCommands checks that every call of paretopress in the documentation has a command,
-// flags and a number of arguments that exist, and that every target of make does. `make examples`
-// runs those that begin with "$".
+// flags and a number of arguments that exist, and that every target of make does. TestGuides runs
+// those of the guides.
 func TestDocumentedCommands(t *testing.T) {
 	top := filepath.Join("..", "..")
 	pages, err := filepath.Glob(filepath.Join(top, "docs", "*", "*.md"))

@@ -82,6 +82,17 @@ func TestLinks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	index := filepath.Join(moduleRoot, "docs", "README.md")
+	listed, err := os.ReadFile(index)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, page := range pages {
+		if name := filepath.Base(filepath.Dir(page)) + "/" + filepath.Base(page); !strings.Contains(string(listed), name) {
+			t.Errorf("the manual's index does not list %s", name)
+		}
+	}
+	pages = append(pages, index, filepath.Join(moduleRoot, "docs", "glossary.md"))
 	links := 0
 	for _, name := range append(pages, filepath.Join("..", "..", "README.md"), filepath.Join("..", "..", "CONTRIBUTING.md")) {
 		page, err := os.ReadFile(name)
