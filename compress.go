@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"go.temporal.io/sdk/client"
@@ -15,24 +16,26 @@ import (
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
-// Compress carries a job out, in this process or, with [Options.Client], as a workflow.
+// Compress runs a job and returns the compressed models. The work is done in this process or, with
+// [Options.Client], as a Temporal workflow.
 //
-// All work is stored as it is done. The same call, or the command with --resume, goes on after ctx
-// was cancelled or the process was killed; a job that is done returns at once. A job that was Quick
-// goes on to a better file when it is given again without that. Without a client, a call waits for
-// another call, or a command, that works on the same run. A call is refused while another job
-// writes to its [Options.Out]. Files are checked against their checksums before they are returned.
+// Work is saved as it is done. If ctx is canceled or the process is killed, repeating the call
+// resumes the job. Repeating a finished job verifies its files and returns them. Repeating a Quick
+// job without Quick improves its files. If another call or command is working on the same run, a
+// call without a client waits for it.
 //
-// With an error, the result still has the run's ID and Folder once its work has begun, and the
-// best files so far if there are any. Errors in the job match [ErrUsage]; see also [SettingOf].
+// If an error occurs after the work has begun, the result still has the run's ID and Folder, and
+// the files that were written so far. See [ErrUsage] and [ErrModelNotFound] for the kinds of errors.
 func Compress(ctx context.Context, job Job, o Options) (_ Result, err error) {
-	defer classify(&err)
-	rs, err := o.resolver()
+	defer classify(&err, job.fieldNames())
+	progress := &overallProgress{report: o.Progress, quick: job.Quick}
+	o.Progress = progress.update
+	rs, err := o.resolver(job.fieldNames())
 	if err != nil {
 		return Result{}, err
 	}
 	defer rs.CloseModels()
-	p, sizes, err := plan(ctx, rs, job, o.Out)
+	p, sizes, err := plan(ctx, rs, job, o.Out, false)
 	if err != nil {
 		return Result{}, err
 	}
@@ -61,18 +64,31 @@ func Compress(ctx context.Context, job Job, o Options) (_ Result, err error) {
 	}
 	err = carryOut(ctx, rs, p, done, o.Client)
 	result, unread := resultOf(p, sizes)
+	remarks := p.Notes() // The other notes say that llama.cpp could not run a file, or ran it badly.
 	for _, note := range result.Notes {
-		rs.Say("note    %s", note)
+		if slices.Contains(remarks, note) {
+			rs.Say("note    %s", note)
+		} else {
+			rs.Say("warning %s", note)
+		}
 	}
-	return result, cmp.Or(err, unread)
+	if err := cmp.Or(err, unread); err != nil {
+		return result, err
+	}
+	progress.finish()
+	return result, nil
 }
 
 // plan completes a job. sizes maps each size, as the run names it, to the ways in which the job has
 // asked for it: two presets can have the same size.
-func plan(ctx context.Context, rs *resolve.Resolver, job Job, out string) (p resolve.RunPlan, sizes map[string][]string, err error) {
+func plan(ctx context.Context, rs *resolve.Resolver, job Job, out string, dry bool) (p resolve.RunPlan, sizes map[string][]string, err error) {
 	r, err := job.request(out)
 	if err != nil {
 		return p, nil, err
+	}
+	r.Dry = dry
+	if job.Model == "" && job.Settings["model"] == "" {
+		rs.Say("warning Job.Model is empty, so the built-in toy model is used")
 	}
 	asked := strings.Split(r.Size, ",")
 	if err := rs.CompleteSize(ctx, &r); err != nil {
@@ -83,6 +99,7 @@ func plan(ctx context.Context, rs *resolve.Resolver, job Job, out string) (p res
 		sizes[size] = append(sizes[size], strings.TrimSpace(asked[i]))
 	}
 	rs.Catalog.OnlyData = r.Out == ""
+	rs.Catalog.StartAgain = true
 	p, err = rs.PlanRun(ctx, r)
 	return p, sizes, err
 }

@@ -1,11 +1,14 @@
-// Package paretopress compresses language models: a model goes in, and the best files of some sizes
-// come out, with the front of sizes and qualities that they were chosen from.
+// Package paretopress quantizes and prunes language models. Given a model and a file size or memory
+// limit, it chooses how to compress each matrix so that the result stays close to the original, and
+// writes a model for llama.cpp, MLX, vLLM or transformers.
 //
-// [Compress] is the command paretopress run as a function, and writes the same bytes. [Evaluate]
-// measures how close a model is to another, and [Check] whether a file answers as its original
-// does. None of them needs a Temporal server, and this package does not compile one.
+// [Compress] does the work of the command "paretopress run". [Forecast] estimates its time and disk
+// space in advance, and [Remove] deletes a run afterwards. [Evaluate] measures the KL divergence
+// between two models, and [Check] compares their answers. None of them needs a Temporal server.
 //
-// llama.cpp's libraries, where they are found, run in a child process, so that a crash in them does
-// not end the program. That child is the program itself, started with the one argument
-// "llama-child". This package serves it from an init function, before main is called.
+// # The child process
+//
+// If llama.cpp's libraries are installed, they run in a child process, so that a crash in them
+// cannot end your program. The child is your own executable, started with the single argument
+// "llama-child". An init function of this package handles that argument and exits before main runs.
 package paretopress

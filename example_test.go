@@ -2,6 +2,7 @@ package paretopress_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 
@@ -14,7 +15,7 @@ func ExampleCompress() {
 	job := paretopress.Job{Model: "hf:HuggingFaceTB/SmolLM2-135M-Instruct", Size: "90MB", Quick: true}
 	res, err := paretopress.Compress(context.Background(), job, paretopress.Options{
 		Out:      "small",
-		Progress: func(p paretopress.Progress) { log.Println(p.Step, p.Done, p.Total) },
+		Progress: func(p paretopress.Progress) { log.Printf("%3.0f%% %s", 100*p.Overall, p.Step) },
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -49,4 +50,16 @@ func ExampleCheck() {
 		log.Fatal(err)
 	}
 	fmt.Println(results[0].Passed, results[0].Verdict)
+}
+
+func ExampleForecast() {
+	job := paretopress.Job{Model: "model.gguf", Memory: 8e9, ContextLength: 16384}
+	estimate, err := paretopress.Forecast(context.Background(), job, paretopress.Options{})
+	if size, ok := errors.AsType[*paretopress.SizeError](err); ok {
+		log.Fatalf("the model needs at least %d bytes", size.Min)
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(estimate.InitialFile, estimate.DiskBytes)
 }

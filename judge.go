@@ -14,26 +14,31 @@ import (
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
-// Evaluation says which model to score on what. Models and the text are named as in [Job].
+// Evaluation says which model to score on which text. Models and texts are named as in [Job].
 type Evaluation struct {
-	Model   string
-	Teacher string // from which the KL divergence is measured, usually the original; empty: none
-	Text    string // may be empty only for the builtin model; "general" comes with this module
-	Windows int    // of 512 tokens, from the beginning of the text; 0: all
+	Model string
+	// Teacher is the reference for the KL divergence, usually the original model. It is optional.
+	Teacher string
+	// Text is the evaluation text, or "general" for the built-in one. It is required, except for the
+	// built-in model.
+	Text string
+	// Windows limits the evaluation to this many windows of 512 tokens from the start of the text.
+	// If it is 0, the whole text is used.
+	Windows int
 }
 
-// Score is how well a model predicts a text, in nats a token.
+// Score says how well a model predicts a text, in nats per token. Lower is better.
 type Score struct {
-	Tokens int64
-	NLL    objective.Mean
-	KL     *objective.Mean // nil without a teacher
+	Tokens int64           // the number of tokens that were scored
+	NLL    objective.Mean  // the negative log-likelihood
+	KL     *objective.Mean // the KL divergence from the teacher, or nil without a teacher
 }
 
-// Evaluate scores a model on a text, as the command eval does: a GGUF file with its inputs rounded
-// as in llama.cpp.
+// Evaluate scores a model on a text, like the command "paretopress eval". For a GGUF file it
+// quantizes activations as llama.cpp does.
 func Evaluate(ctx context.Context, e Evaluation, o Options) (_ Score, err error) {
-	defer classify(&err)
-	rs, err := o.resolver()
+	defer classify(&err, evaluationFields)
+	rs, err := o.resolver(evaluationFields)
 	if err != nil {
 		return Score{}, err
 	}
@@ -50,28 +55,36 @@ func Evaluate(ctx context.Context, e Evaluation, o Options) (_ Score, err error)
 	}
 	w := evalworker.NewWorkbench(rs.Options())
 	defer func() { _ = w.Close() }() // opened for reading only
-	res, err := w.ScoreModel(ctx, in, func(now payload.Progress) { rs.Watch("eval", now) })
+	res, err := w.ScoreModel(ctx, in, func(now payload.Progress) { rs.Watch(StepScore, now) })
 	if res.Note != "" {
 		rs.Say("warning %s", res.Note)
 	}
 	return Score{Tokens: res.Tokens, NLL: res.NLL, KL: res.KL}, err
 }
 
-// Checking says which files to compare with their original.
+// Checking says which files to compare with their original model.
 type Checking struct {
-	Original  string // named as [Job.Model]
-	Files     []string
-	Prompts   string  // file with a prompt on each line; by default 20 that come with this module
-	MaxTokens int     // of an answer; by default 256, or 2048 for a model that reasons first
-	MaxKL     float64 // above which a file fails; by default [check.DefaultMaxKL]
+	// Original is the uncompressed model, named as in [Job.Model].
+	Original string
+	// Files are the paths of the compressed models.
+	Files []string
+	// Prompts is a file with one prompt per line. By default, 20 built-in prompts are used.
+	Prompts string
+	// MaxTokens limits the length of an answer. The default is 256, or 2048 for a reasoning model.
+	MaxTokens int
+	// MaxKL is the KL divergence above which a file fails. The default is [check.DefaultMaxKL].
+	MaxKL float64
 }
 
-// Check finds out whether files answer as their original does, as the command check does: in
-// llama.cpp, if its libraries are found. It returns a result for each file. One that fails is no
-// error: see [check.Result.Passed].
-func Check(ctx context.Context, c Checking, o Options) (_ []check.Result, err error) {
-	defer classify(&err)
-	rs, err := o.resolver()
+// CheckResult is the result of [Check] for one file. Its fields Passed and Verdict summarize it.
+type CheckResult = check.Result
+
+// Check tests whether compressed models answer prompts as their original does, like the command
+// "paretopress check". It uses llama.cpp if its libraries are found. It returns one result for each
+// file. A file that fails the check does not cause an error: see [check.Result.Passed].
+func Check(ctx context.Context, c Checking, o Options) (_ []CheckResult, err error) {
+	defer classify(&err, checkingFields)
+	rs, err := o.resolver(checkingFields)
 	if err != nil {
 		return nil, err
 	}

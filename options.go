@@ -30,46 +30,42 @@ func init() {
 	os.Exit(0)
 }
 
-// Options say where a call works and whom it tells. None changes a result, and the zero value will
-// do. Variables of the environment, such as HF_TOKEN and PARETOPRESS_LLAMA, count as they do for
-// the command.
+// Options control where a call works, which resources it uses and how it reports. The zero value is
+// valid. Environment variables such as HF_TOKEN and PARETOPRESS_LLAMA apply as for the command.
 type Options struct {
-	// Out is the folder of the run, or a path that ends in .gguf for its file. By default the
-	// folder is in Data. A call never writes to, or returns, the Out of another call.
+	// Out is the run directory or, if it ends in .gguf, the path of the output file. By default the
+	// run directory is in Data. A call never writes to, or returns, the Out of another call.
 	Out string
-	// Data is the folder for runs, and for levels that later runs use again. By default it is the
-	// command's: PARETOPRESS_DATA, or ~/.local/share/paretopress.
+	// Data is the data directory. It holds runs, and the compressed matrices that later runs reuse.
+	// The default is PARETOPRESS_DATA, or ~/.local/share/paretopress.
 	Data string
-	// Client makes [Compress] a workflow on its Temporal server. This process works on it, and so
-	// may other workers that see the same folders. The job has its own task queue, so that calls do
-	// not work on each other's jobs. If the server is lost, the call says so through Logger and
-	// Progress, and waits for it until the context ends.
+	// Client makes [Compress] run as a workflow on a Temporal server. This process works on the job,
+	// and other workers that see the same directories can help. Each job has its own task queue. If
+	// the server stops responding, the call reports that and waits until its context ends.
 	Client client.Client
-	// Threads is the number of threads that compute; by default one for each CPU.
+	// Threads is the number of compute threads. The default is one for each CPU.
 	Threads int
-	// MaxMemory is the memory that the call plans with and sizes its caches by, such as 6GB, without
-	// mapped model files; by default three quarters of what is free. Unlike --max-memory it leaves
-	// the garbage collector alone, which belongs to your program: see [runtime/debug.SetMemoryLimit].
+	// MaxMemory is the memory budget of the call, such as "6GB", not counting mapped model files. The
+	// default is three quarters of the free memory. It does not configure the garbage collector; use
+	// [runtime/debug.SetMemoryLimit] for that.
 	MaxMemory string
-	// Progress is called while work goes on, one call at a time. It must return soon.
+	// Progress, if not nil, receives progress reports, one at a time. It must return quickly. It runs
+	// on the library's goroutines, so a panic in it ends the program unless it recovers by itself.
 	Progress func(Progress)
-	// Logger gets the notes and warnings that the command prints; nil: nobody does.
+	// Logger receives notes at level Info and warnings at level Warn. If nil, they are discarded.
 	Logger *slog.Logger
-}
-
-// Progress says how far a step has come. The step "search" is the search as a whole, as the command
-// and the Temporal UI show it: in tokens of its budget or seconds of its time, with the best KL so
-// far in Note. The step "paused" is a workflow that somebody has paused. The step "disconnected"
-// counts the seconds for which the Temporal server has not answered.
-type Progress struct {
-	Step        string // such as download, BuildLevels or Refine; steps may come again
-	Done, Total int64  // Total is 0 while it is not known
-	Unit        string // of both, such as blocks
-	Note        string // what is being worked on; may be empty
+	// MaxMemoryBytes is MaxMemory as a number of bytes. If it is not zero, it overrides MaxMemory.
+	MaxMemoryBytes int64
 }
 
 // resolver returns the resolver of a call, whose models the caller must close.
-func (o Options) resolver() (rs *resolve.Resolver, err error) {
+func (o Options) resolver(names fieldNames) (rs *resolve.Resolver, err error) {
+	if o.Logger != nil {
+		o.Logger = slog.New(logHandler{o.Logger.Handler(), names})
+	}
+	if o.MaxMemoryBytes != 0 {
+		o.MaxMemory = sizeText(o.MaxMemoryBytes)
+	}
 	var mu sync.Mutex
 	con := &ui.Console{Stdout: io.Discard, Stderr: io.Discard, Getenv: os.Getenv, Log: o.Logger, Watch: func(step string, now payload.Progress) {
 		mu.Lock()

@@ -12,37 +12,37 @@ import (
 	"github.com/paretopress/paretopress/report"
 )
 
-// Result is what a job has made. Its paths are absolute.
+// Result describes what a job has produced. All paths are absolute.
 type Result struct {
-	ID     string // by which the commands know the run
-	Folder string // has job.yaml, front.json and report.html
-	Files  []File // one for each size, the smallest first
-	Front  []Point
-	Notes  []string // what whoever runs the files must know
+	ID     string   // identifies the run to [Remove] and to the commands
+	Folder string   // the run directory, with job.yaml, front.json and report.html
+	Files  []File   // one file for each requested size, the smallest first
+	Front  []Point  // the Pareto front of size and quality
+	Notes  []string // caveats for those who run the files
 }
 
-// Point is a compressed model that no other is both smaller and better than.
+// Point is a model on the Pareto front: no other model of the run is both smaller and better.
 type Point struct {
 	ID     string
 	Bytes  int64
-	Bits   float64 // for a weight
-	Config string  // file with the level of each matrix, which the command export takes
-	// KL is the divergence from the original on held-out text, in nats a token; nil if it was not
-	// measured.
+	Bits   float64 // bits per weight
+	Config string  // the path of a file that says how each matrix is compressed
+	// KL is the KL divergence from the original model on held-out text, in nats per token. It is nil
+	// if it was not measured.
 	KL *objective.Mean
-	// Numbers are held-out measurements of a job whose fitness is a task's or a command's.
+	// Numbers holds the held-out measurements of a job that optimizes for a task or a custom command.
 	Numbers objective.Numbers
 }
 
-// File is a point as a file, or as a folder, that a runtime loads.
+// File is a compressed model on disk: a GGUF file, or a directory for the other runtimes.
 type File struct {
 	Point
 	Path  string
-	Size  string // as the job asked for it, such as 4.5GB or Q4_K_M
-	Start string // command that serves it
+	Size  string // the size as the job requested it, such as 4.5GB or Q4_K_M
+	Start string // a shell command that serves the model
 
-	Check  *report.Check  // whether it answers as the original does; nil: not checked
-	Timing *report.Timing // how fast llama.cpp has run it; nil: not timed
+	Check  *report.Check  // how its answers compare with the original's, or nil if not checked
+	Timing *report.Timing // its speed in llama.cpp, or nil if not measured
 
 	// SHA256 is the checksum of the file in hexadecimal. For a directory it is the checksum of what
 	// sha256sum prints for its files, sorted by name, without README.md and hidden files.

@@ -87,7 +87,7 @@ func (s *serverCall) describe(ctx context.Context, id string) (workflows.Job, er
 func (s *serverCall) start(ctx context.Context, p resolve.RunPlan) error {
 	in := p.Input()
 	in.Tuning.Queue = workflows.JobQueue(p.Folder)
-	longID := p.ID + "-" + path.Base(in.Tuning.Queue)
+	longID := longWorkflowID(p.ID, p.Folder)
 	earlier, err := s.describe(ctx, longID)
 	if err != nil {
 		return err
@@ -104,6 +104,11 @@ func (s *serverCall) start(ctx context.Context, p resolve.RunPlan) error {
 	s.Say("note    the same job was started in another directory, so this call's workflow is %s", longID)
 	s.id, in.ID = longID, longID
 	return p.Start(ctx, s.client, in)
+}
+
+// longWorkflowID returns the id of a run's workflow if another directory has taken the run's id.
+func longWorkflowID(id, folder string) string {
+	return id + "-" + path.Base(workflows.JobQueue(folder))
 }
 
 // startIfFree starts or joins the workflow, unless its id belongs to a run in another directory.
@@ -197,7 +202,7 @@ func (s *serverCall) reportOutage(cause error) {
 		s.warnedAt = time.Now()
 		s.Say("warning the Temporal server does not answer (%s); the job continues when it is back", ui.OneLine(cause))
 	}
-	s.Watch("disconnected", payload.Progress{
+	s.Watch(StepDisconnected, payload.Progress{
 		Done: int64(time.Since(s.lostAt).Seconds()), Unit: "seconds", Note: "the Temporal server does not answer",
 	})
 }
@@ -207,7 +212,7 @@ func (s *serverCall) reportProgress(ctx context.Context) {
 	defer cancel()
 	status, _ := workflows.GetStatus(ctx, s.client, s.id) // The next poll notices an outage.
 	if status.Paused {
-		s.Watch("paused", payload.Progress{})
+		s.Watch(StepPaused, payload.Progress{})
 	} else if status.Phase == payload.PhaseSearch && status.Search != nil {
 		s.Watch(payload.PhaseSearch, status.Search.Progress(status.Budget))
 	}

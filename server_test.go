@@ -34,7 +34,7 @@ func (s silentServer) DescribeWorkflowExecution(ctx context.Context, _, _ string
 
 func TestLostServerIsReported(t *testing.T) {
 	var log strings.Builder
-	rs, err := Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}.resolver()
+	rs, err := Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}.resolver(nil)
 	require.NoError(t, err)
 	synctest.Test(t, func(t *testing.T) {
 		last, began := "", time.Now()

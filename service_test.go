@@ -42,6 +42,7 @@ func TestTwoJobsNeverShareAFile(t *testing.T) {
 		for size, data := range map[string]string{"38kB": data, "36kB": t.TempDir()} {
 			_, err := paretopress.Compress(t.Context(), sized(job, size), paretopress.Options{Data: data, Out: out})
 			assert.ErrorIs(t, err, paretopress.ErrUsage)
+			assert.ErrorIs(t, err, paretopress.ErrOutputTaken)
 			assert.Equal(t, "out", paretopress.SettingOf(err))
 		}
 	})
@@ -64,6 +65,7 @@ func TestChangedByteIsNoticed(t *testing.T) {
 		damage(t, filepath.Join(file.Path, part))
 		res, err := paretopress.Compress(t.Context(), job, o)
 		require.ErrorContains(t, err, "checksum")
+		require.ErrorIs(t, err, paretopress.ErrDamaged)
 		require.Empty(t, res.Files)
 		require.NoError(t, os.RemoveAll(file.Path))
 		require.Equal(t, file.SHA256, compress(t, job, o).Files[0].SHA256)

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -76,12 +74,8 @@ func (s *session) removeJob(ctx context.Context, name string, all bool) error {
 	if err := k.RemoveFiles(folder, all); err != nil {
 		return err
 	}
-	if entry := filepath.Join(s.catalog.RunsDir(), id); id != "" && s.catalog.Data != "" && entry != folder {
-		if info, err := os.Lstat(entry); err == nil && !info.IsDir() && !s.catalog.IsListed(id) { // else a copy was removed
-			if err := durable.Remove(entry); err != nil {
-				return err
-			}
-		}
+	if err := s.catalog.Unregister(id); err != nil {
+		return err
 	}
 	after, _, err := durable.DiskUse(folder)
 	if err != nil {

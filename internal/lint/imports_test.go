@@ -20,7 +20,7 @@ const module = "github.com/paretopress/paretopress"
 var arrows = map[string][]string{
 	"cmd/paretopress":                  {"internal/cli", "internal/machine"},
 	"evalworker/check":                 {"evalworker/drafts", "evalworker/corpus", "evalworker/evaluator", "evalworker/task", "internal/fault", "internal/ordered", "model", "model/tokenizer", "objective", "workflows/payload"},
-	".":                                {"evalworker/writer", "evalworker", "evalworker/check", "evalworker/front", "evalworker/results", "evalworker/score", "internal/catalog", "internal/fault", "internal/jobs", "internal/kernel", "internal/llama", "internal/resolve", "internal/ui", "objective", "report", "workflows", "workflows/payload"},
+	".":                                {"bank", "evalworker/rundir", "internal/durable", "internal/hub", "internal/outfile", "search", "evalworker/writer", "evalworker", "evalworker/check", "evalworker/front", "evalworker/results", "evalworker/score", "internal/catalog", "internal/fault", "internal/jobs", "internal/kernel", "internal/llama", "internal/resolve", "internal/ui", "objective", "report", "workflows", "workflows/payload"},
 	"internal/ui":                      {"evalworker/front", "export", "internal/jobs", "objective", "report", "workflows", "workflows/payload"},
 	"internal/catalog":                 {"evalworker", "evalworker/front", "evalworker/results", "evalworker/rundir", "evalworker/training", "internal/durable", "internal/fault", "internal/jobdir", "internal/jobs", "internal/start", "internal/ui", "workflows", "workflows/payload"},
 	"internal/resolve":                 {"internal/outfile", "internal/command", "bank", "evalworker", "evalworker/check", "evalworker/drafts", "evalworker/evaluator", "evalworker/evaluator/llama", "evalworker/forecast", "evalworker/front", "evalworker/host", "evalworker/inputs", "evalworker/price", "evalworker/remote", "evalworker/results", "evalworker/rundir", "evalworker/score", "evalworker/task", "evalworker/training", "evalworker/writer", "export", "internal/catalog", "internal/device", "internal/durable", "internal/fault", "internal/hub", "internal/jobdir", "internal/jobs", "internal/kernel", "internal/llama", "internal/machine", "internal/packed", "internal/plaintext", "internal/start", "internal/ui", "level", "model", "objective", "report", "search", "space", "workflows", "workflows/payload"},
@@ -133,7 +133,7 @@ func mayUseSystem(dir, imp string) bool {
 var tests = map[string][]string{
 	"cmd/paretopress":            {"internal/store/storetest", "internal/durable", "internal/modeltest"},
 	"internal/store":             {"internal/store/cloud", "internal/store/storetest"},
-	".":                          {"internal/modeltest", "search"},
+	".":                          {"internal/hub/hubtest", "internal/modeltest"},
 	"internal/cli":               {".", "internal/builtin", "internal/devserver/lease", "internal/hub/hubtest", "internal/llama/llamatest", "internal/modeltest", "internal/packed", "internal/store", "internal/store/cloud", "internal/store/storetest", "model/gguf", "space"},
 	"evalworker/evaluator":       {"internal/modeltest"},
 	"evalworker/corpus":          {"internal/modeltest"},

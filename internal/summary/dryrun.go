@@ -87,10 +87,6 @@ func (pr *Printer) dryRunAhead(p resolve.RunPlan, beside BesideJob) error {
 	return nil
 }
 
-// measuredParameters is the size of the largest model that a dry run reads and times. Beyond it
-// that takes more than some seconds, and the shapes say as much.
-const measuredParameters = 500e6
-
 // DryRun prints the job and its cost.
 func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJob) error {
 	var ck *model.Checkpoint
@@ -120,7 +116,7 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 		return err
 	}
 	var shapes forecast.Outlook
-	if c := ck.Config(); c.Parameters() > measuredParameters && evaluator.InEngine(c) && p.Job.Evaluator != jobs.EvaluatorLlama {
+	if c := ck.Config(); c.Parameters() > resolve.MeasuredParameters && evaluator.InEngine(c) && p.Job.Evaluator != jobs.EvaluatorLlama {
 		shapes = pr.Resolver.Outlook(p.Job, c)
 	}
 	if shapes.Levels > 0 {
