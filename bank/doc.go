@@ -1,6 +1,7 @@
-// Package bank stores the levels of a model's units on disk: packed weights, written once and
-// mapped read-only by every process that evaluates them. Building levels belongs in packages prune
-// and quant.
+// Package bank is the on-disk cache of compressed weights. It stores each unit of a model (a part
+// that is compressed on its own, such as a matrix) at several levels (ways to compress it, such as
+// quantization types). Each level is written once, and every process that evaluates it maps it
+// read-only. Packages prune and quant build the levels.
 //
 //	b, err := bank.Create(dir, bank.Header{Model: digest, Calibration: digest, Operators: …})
 //	if !b.Has(unit, "gptq-3b-g64") {
@@ -22,8 +23,8 @@
 //
 // # Imports
 //
-// Levels that other tools have made lie in banks of their own, see [ImportHeader]. A bank whose
-// header names such imports returns their levels too, but does not list or verify them.
+// Levels that were made by other tools are kept in separate banks; see [ImportHeader]. A bank whose
+// header names such imports also returns their levels, but does not list or verify them.
 //
 // # Crashes and damage
 //

@@ -1,7 +1,8 @@
-// Package engine computes transformers on the CPU. It scores compressed
-// versions of a model and returns log-likelihoods, KL divergences, gradients and Gram matrices.
+// Package engine is the built-in engine, which runs transformer models on the CPU. It scores
+// compressed versions of a model and returns log-likelihoods, KL divergences, gradients and Gram
+// matrices.
 //
-//	ck, err := model.Open("SmolLM2-135M-Instruct.Q4_1.gguf") // or a Hugging Face folder, or "builtin"
+//	ck, err := model.Open("SmolLM2-135M-Instruct.Q4_1.gguf") // or a Hugging Face checkpoint, or "builtin"
 //	...
 //	defer ck.Close()
 //	tok, err := ck.Tokenizer()
@@ -12,10 +13,10 @@
 //	window := tok.Encode(text)[:512]
 //	outcomes, err := m.Score(ctx, [][]int32{window}, nil, []model.Variant{nil}, nil)
 //	score := outcomes[0].Windows[0]
-//	fmt.Println(score.NLL / float64(score.Tokens)) // nats a token
+//	fmt.Println(score.NLL / float64(score.Tokens)) // nats per token
 //
-// The structure of a model and its files belong in package model, the kernels in internal/kernel.
-// Package search decides which versions to score.
+// Package model describes a model's structure and files, and internal/kernel has the arithmetic
+// kernels. Package search decides which versions to score.
 //
 // The caller must:
 //   - Keep a [model.Checkpoint] open, and its files unchanged, as long as a tensor or a model of it is in

@@ -1,16 +1,20 @@
-// Package level defines the ways to store a unit of a model in one table: their names and
-// parameters, their exact sizes, what they need to know about a unit's inputs, and which runtimes
-// load them. It also reads the files that assign levels to units.
+// Package level defines the ways to compress a part of a model. A unit is a part that is compressed
+// on its own, such as a matrix. A level is one way to store a unit, such as a quantization type or
+// a sparsity.
+//
+// One table lists each level's name, parameters and exact size, the calibration statistics that it
+// needs, and the runtimes that load it. The package also reads configuration files, which assign a
+// level to each unit.
 //
 //	l, err := level.Parse("gptq-3b-g64")
 //	size := l.Bytes(rows, cols)      // exact, before anything is built
 //	packed, err := l.Build(w, rows, cols, f)
 //
-// f is what the level needs to know of the module's inputs, see [NewFactor] and its example; nil
-// for levels that need nothing, such as rtn-4b-g64.
+// Here f holds the statistics of the module's inputs; see [NewFactor] and its example. It is nil
+// for levels that need no calibration, such as rtn-4b-g64.
 //
-// A [Level] is a comparable value; its name is for files and people. To add an operator, write its
-// file in package quant or prune and add a row to [Methods].
+// A [Level] is a comparable value, and its name is used in files and messages. To add a compression
+// method, implement it in package quant or prune and add a row to [Methods].
 //
-// The computation of an operator belongs in its package, the storage of levels in package bank.
+// Package bank stores levels after they are built.
 package level

@@ -1,15 +1,15 @@
-// Package nas says which subnetworks of a model to train together, so that a search over depth and
-// width finds good ones at every size, and which channels and KV heads a narrower one keeps: see
-// [TopChannels] and, for their importance, [OutputImportance], [Importance] and [HeadImportance].
+// Package nas supports neural architecture search over a model's depth and width. It chooses which
+// subnetworks to train together, so that a later search finds good ones at every size. It also
+// chooses the channels and KV heads that a narrower subnetwork keeps: see [TopChannels], and the
+// importance scores [OutputImportance], [Importance] and [HeadImportance].
 //
 //	net, err := nas.New(space, table, 0.5)
 //	for _, c := range net.Sandwich(seed, step) {
 //		// add the gradient of the subnetwork with the levels of c
 //	}
 //
-// The subnetworks are the candidates of a space of sub-blocks, and share the weights of the model:
-// a narrower MLP has the most important channels of a wider one. Training belongs in package
-// evalworker/training, the search for the best ones in package search.
+// All subnetworks share the model's weights: a narrower MLP consists of the most important channels
+// of a wider one. Package evalworker/training trains them, and package search finds the best ones.
 package nas
 
 import (

@@ -1,9 +1,10 @@
-// Package objective lists the objectives that compressed models are compared by. Evaluators fill in
-// [Scores], which run folders, the front, tables and pages use unchanged. To add an objective, add
-// it to [List], add a field to Scores, [Sums] and [StdErrors], and measure it in the evaluator.
+// Package objective defines the metrics by which compressed models are compared, such as KL
+// divergence. Evaluators fill in [Scores], which stored runs and reports use unchanged. To add an
+// objective, add it to [List], add a field to Scores, [Sums] and [StdErrors], and measure it in the
+// evaluator.
 //
-// Those that follow from a model's levels alone are in [Sizes], with a field of [Size] or [Times]
-// each.
+// [Sizes] lists the objectives that can be computed from a configuration without running the model.
+// Each has a field in [Size] or [Times].
 package objective
 
 import "fmt"

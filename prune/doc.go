@@ -1,6 +1,6 @@
-// Package prune makes sparse levels of linear modules: it chooses the weights to remove and stores
-// the others as a bitmask and 16-bit values. Which channels and heads a narrower sub-block keeps is
-// decided in package nas.
+// Package prune sparsifies weight matrices. It chooses the weights to remove, and stores the others
+// as a bitmask and 16-bit values. For structured pruning of channels and attention heads, see
+// package nas.
 //
 //	spec, err := prune.Parse("sparsegpt-0.50")
 //	size := spec.Bytes(rows, cols)                 // exact, before anything is built
@@ -18,7 +18,7 @@
 // 2306.11695) removes in each row the weights with the smallest |w|·‖x_j‖ and leaves the others
 // unchanged.
 //
-// [LowRank] adds a product of low rank to a sparse matrix.
+// [LowRank] adds a low-rank correction to a sparse matrix.
 //
 // A level such as sparsegpt-2:4 keeps 2 of every 4 consecutive weights of a row, with any method.
 //

@@ -1,12 +1,12 @@
-// Package quant makes quantized levels of linear modules.
+// Package quant quantizes weight matrices.
 //
 //	spec, err := quant.Parse("gptq-3b-g64")
 //	size := spec.Bytes(rows, cols)                 // exact, before anything is built
 //	packed, err := spec.Build(w, rows, cols, f)    // f: the module's obs.Factor
 //
-// A [Spec] has integers of 2 to 8 bits with a scale and a zero for each group of consecutive
-// columns of a row, or blocks of one of ggml's types. Other grids have types of their own.
-// [Activations] are what the inputs of a module are rounded to.
+// A [Spec] describes either one of ggml's quantization types, or integers of 2 to 8 bits with a
+// scale and a zero point for each group of consecutive weights in a row. Other quantization grids
+// have their own Go types. [Activations] describes how a module's inputs are quantized.
 //
 // A weight is stored as q = clamp(round(w/s) + z, 0, 2^b-1) and decoded as s·(q-z). The grid of a
 // group whose weights reach from min to max is the grid of GPTQ's quantizer:
@@ -20,17 +20,17 @@
 // in order, in blocks of 128, and lets the later ones absorb the error. It sets the grid of a group
 // when it reaches the first column, from weights that have absorbed all earlier errors.
 //
-// The method actorder is GPTQ with the columns in the order of their inputs' size, on grids that
-// are chosen before and have the least weighted error of a group. That order makes most of the
-// difference to plain GPTQ, and those grids most of the one to programs whose grids reach from the
-// smallest to the largest weight. Coordinate descent (cd) begins in the same way, and then refines
-// codes and scales.
+// The method actorder is GPTQ with two changes. It visits the columns in order of their activation
+// magnitude, which accounts for most of its gain over plain GPTQ. It also chooses each group's grid
+// in advance to minimize the weighted error, which accounts for most of its gain over tools that
+// use min-max grids. Coordinate descent (cd) starts in the same way, and then refines the integers
+// and scales.
 //
-// A level with the name of a ggml type (q4_K, iq4_nl, mxfp4) is rounded without feedback, with the
-// least squared error that a search finds. The prefix imatrix- weights the squares by the mean
-// squares of the inputs; gptq- feeds errors back, 8 weights at a time where a code stands for
-// several (iq3_s, …); cd- refines the others after that. Errors are measured on ggml's decoded
-// weights.
+// The plain name of a ggml type (q4_K, iq4_nl, mxfp4) selects a search for the least squared error,
+// without error feedback. The prefix imatrix- weights the errors by the mean squared activations.
+// The prefix gptq- adds error feedback; for types in which one code stands for several weights,
+// such as iq3_s, it works on 8 weights at a time. For the other types, the prefix cd- adds
+// coordinate descent after that. Errors are measured on the weights as ggml decodes them.
 //
-// The prefix grid- chooses nothing: it finds the grid that weights lie on already; see [OnGrid].
+// The prefix grid- recovers the grid of weights that are already quantized; see [OnGrid].
 package quant

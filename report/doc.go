@@ -1,4 +1,3 @@
-// Package report shows results to people: a run as an HTML page, drawn in the browser by Observable
-// Plot, figures as SVG, PDF and PNG by gonum/plot, and tables as CSV. What is in them belongs in the
-// packages that measure it.
+// Package report presents results that other packages have measured. It writes HTML reports with
+// Observable Plot charts, figures in SVG, PDF and PNG with gonum/plot, and CSV tables.
 package report

@@ -1,5 +1,8 @@
-// Package search finds the best compression level for each unit of a language model, for one size
-// of the model or for the whole front of sizes.
+// Package search chooses how to compress each part of a language model, either for one target size
+// or for the whole Pareto front of size and quality. A unit is a part that is compressed on its
+// own, such as a matrix. A level is one way to store a unit, such as a quantization type. A
+// candidate assigns a level to every unit, and is scored on windows, which are token sequences of a
+// fixed length.
 //
 //	job := search.Job{Space: space, Table: table, Target: target, SeqLen: 512, Windows: 80}
 //	opt, err := search.New("guided", job)
@@ -21,7 +24,8 @@
 //  2. Add every stage to an [Archive], in order, to get the front.
 //  3. Score the results again on held-out text: the score that made a candidate win is biased.
 //
-// Method guided begins with the best candidate by a [Table] of costs from gradients, and takes
-// steps by gradients from there: a trial with Slope set wants them in its result. Method evopress
-// needs neither. Scoring belongs in evalworker.
+// The method "guided" starts from the best candidate according to a [Table] of estimated KL costs,
+// and improves it with gradients. If a trial has Slope set, its result must include gradients. The
+// method "evopress" needs neither a table nor gradients. Package evalworker scores the trials of
+// real runs.
 package search

@@ -1,9 +1,9 @@
-// Package space says what a job searches on a model: the units, the levels that each may take with
-// their bytes, and the target. A kind of space is a file. Levels of a deployable job have the sizes
-// that they get in the runtime's file, and levels of other jobs have their sizes in a bank.
+// Package space builds the search space for a job and a model. A space lists the units (the parts
+// that are compressed separately), the levels (ways to compress them) with their sizes, and the
+// target. If the job writes for a runtime, sizes are counted as in that runtime's file format.
+// Otherwise they are counted as in package bank.
 //
-// A space is plain data. Which candidates of it are looked at belongs in package search, how levels
-// are made in package level.
+// A space is plain data. Package search explores it, and package level builds its levels.
 package space
 
 import (

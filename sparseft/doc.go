@@ -1,7 +1,8 @@
-// Package sparseft fine-tunes some tensors of a model: a few weights of each (SpIEL, static
-// supports), low-rank factors (LoRA), both (DSEE), all weights, or the scales of quantized ones. A
-// compressed model stays compressed: pruned weights can be kept at zero, and [Delta.Bytes] gives
-// the size of what is added. Computing the gradients belongs in package engine.
+// Package sparseft implements sparse and other parameter-efficient fine-tuning. It can train a few
+// weights of each tensor (SpIEL, or a fixed selection), low-rank factors (LoRA), both (DSEE), all
+// weights, or the scales of quantized weights. A compressed model stays compressed: pruned weights
+// can be kept at zero, and [Delta.Bytes] returns the size of the added parameters. Package engine
+// computes the gradients.
 //
 //	t, err := sparseft.New(targets, options)
 //	for !t.Done() {

@@ -1,5 +1,7 @@
-// Package builder builds levels of matrices into a bank, on all threads, from the Gram matrices of
-// their inputs, which the bank keeps too where they are not too large.
+// Package builder compresses matrices in parallel and stores the resulting levels in a bank. It
+// works from the Gram matrices of their inputs, which it also caches in the bank unless they are
+// too large.
 //
-// How one level is built is said in package level, which ones a run needs in package evalworker.
+// Package level defines how a single level is built. Package evalworker decides which levels a run
+// needs.
 package builder

@@ -1,12 +1,15 @@
-// Package check finds out whether a compressed model answers as its original does.
+// Package check tests whether a compressed model answers prompts as its original does.
 //
-// The KL divergence on a text cannot see that: a file with a harmless KL may have a broken chat
-// template, lack its end token, or go round in circles once it reads its own words. So a check sends
-// prompts through the chat templates of both models, lets both answer in a real runtime, and compares
-// the answers: whether they end, how long they are, whether they repeat themselves, whether their
-// reasoning ends, whether tool calls are complete, and in how many places the file would leave the
-// original's path. It also measures the KL divergence at a short and a long context, and counts the
-// questions of a task that flip. A test that the original fails too is reported as not tested.
+// The KL divergence on a text cannot show this. A file with a low KL divergence may still have a
+// broken chat template, lack its end-of-sequence token, or loop once it reads its own output. A
+// check therefore sends prompts through the chat templates of both models and generates answers in
+// a real runtime.
 //
-// Answers are greedy, so that they differ only where the models do.
+// It compares the length of the answers, whether they and their reasoning end, whether they repeat
+// themselves, whether tool calls are complete, and how often the compressed model would choose a
+// different token. It also measures the KL divergence at a short and a long context length, and
+// counts the questions of a task whose answer changes. A test that the original also fails is
+// reported as not tested.
+//
+// Decoding is greedy, so the answers differ only where the models do.
 package check

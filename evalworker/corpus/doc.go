@@ -1,6 +1,6 @@
-// Package corpus reads the texts of runs and trainings, cuts them into windows of tokens and splits
-// these into calibration, search and held-out windows. No window serves two purposes. The prompts
-// of checks are read in the same forms.
+// Package corpus reads text data and cuts it into windows, which are token sequences of a fixed
+// length. It splits the windows into disjoint sets for calibration, search and held-out evaluation.
+// It also reads the prompts for checks, which use the same file formats.
 //
-// Instruction data and the training itself belong in evalworker/training.
+// Package evalworker/training handles instruction data and fine-tuning.
 package corpus

@@ -1,9 +1,9 @@
-// Package drafts measures how many tokens that a model's head for multi-token prediction (MTP)
-// drafts are accepted, with llama.cpp's llama-server. A damaged head changes no answer and no
-// score: only this number and the speed show it.
+// Package drafts uses llama-server to measure how many of the tokens drafted by a model's
+// multi-token prediction (MTP) head are accepted. A degraded MTP head changes neither answers nor
+// scores; it shows only in the acceptance rate and the speed.
 //
-// Which matrices belong to a head is known in package model, and which type they get in package
-// space.
+// Package model identifies the matrices of an MTP head, and package space chooses their
+// quantization type.
 package drafts
 
 import (

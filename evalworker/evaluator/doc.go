@@ -1,7 +1,7 @@
-// Package evaluator scores compressed versions of a model. An [Evaluator] does the computation: on
-// the CPU today, behind an interface that an accelerator can implement as well. A [Pool] keeps
-// models loaded, each in a [Slot] that makes variants of its model from levels and a bank, and
-// caches the predictions of the dense models within a memory budget.
+// Package evaluator scores compressed versions of a model. The [Evaluator] interface does the
+// computation, with either the built-in engine or llama.cpp. A [Pool] keeps models loaded and
+// caches the predictions of the uncompressed models within a memory budget. Each loaded model
+// occupies a [Slot], which assembles compressed variants from the levels in a bank.
 //
-// The choice of candidates and the storage of scores belong in evalworker and evalworker/training.
+// Packages evalworker and evalworker/training choose the candidates and store their scores.
 package evaluator

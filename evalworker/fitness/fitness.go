@@ -1,5 +1,5 @@
-// Package fitness measures a candidate by a user's command: it writes the candidate where the
-// command finds it, runs the command and reads the numbers that it prints.
+// Package fitness scores a candidate with a command that the user supplies. It writes the candidate
+// to disk, runs the command and parses the numbers that it prints.
 package fitness
 
 import (

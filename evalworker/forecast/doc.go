@@ -1,4 +1,4 @@
-// Package forecast says how much time, memory and disk space a run will take: [Ahead] from the
-// shapes of a model that has not been downloaded, [Measure] by timing one block of a model that is
-// here.
+// Package forecast estimates the time, memory and disk space of a run. [Ahead] uses only the
+// dimensions of a model, so it works before the download. [Measure] times one layer of a local
+// model.
 package forecast

@@ -1,8 +1,8 @@
-// Package front is the result of a run, the content of front.json, and what a name such as "best"
-// or "size=4GB" means in it.
+// Package front reads the result of a run: the Pareto front in front.json. It resolves names such
+// as "best" or "size=4GB" to models.
 //
 //	f, err := front.Read(folder)
 //	m, err := f.Lookup("best")
 //
-// It only reads and answers questions. Package results decides what goes into a front.
+// Package results decides which models the front contains.
 package front

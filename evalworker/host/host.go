@@ -1,5 +1,5 @@
-// Package host holds what this process keeps open for runs, loaded models and banks, and divides
-// the levels that a bank lacks among the workers.
+// Package host manages the models and banks (caches of compressed matrices) that this process keeps
+// open. It also divides the work of filling a bank among the workers.
 package host
 
 import (

@@ -1,8 +1,8 @@
-// Package importer makes a bank of matrices that other tools have compressed: the quantized tensors
-// of GGUF files, and safetensors files of matrices by module and level. Each kind of file has its
-// reader in a file of this package.
+// Package importer imports matrices that other tools have compressed into a bank, so that a search
+// can use them. It reads quantized tensors from GGUF files, and safetensors files whose matrices
+// are named by module and level.
 //
-// How a search gets such levels belongs in package space, and their names in package level.
+// Package space adds the imported levels to a search, and package level names them.
 package importer
 
 import (

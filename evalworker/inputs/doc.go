@@ -1,6 +1,6 @@
-// Package inputs opens what a job reads: its model, its texts and its importance file. It checks
-// them before any work, plans the run that they make, and notices when they have changed since.
+// Package inputs opens a job's model, text data and importance matrix. It validates them before any
+// work begins, plans the run, and detects whether they have changed when the run is resumed.
 //
-// A new kind of input gets a file here, like imatrix.go, and its digest a field in
+// To add a kind of input, write a file like imatrix.go and add a field for its digest to
 // [rundir.Prepared].
 package inputs

@@ -1,10 +1,11 @@
-// Package price estimates what each level of each unit adds to the KL divergence, and returns the
-// estimates as the table that the knapsack picks a mix from.
+// Package price estimates how much KL divergence each level (such as a quantization type) adds when
+// it is applied to each unit (such as a matrix). A knapsack solver uses the resulting table of KL
+// costs to choose the configuration for a size.
 //
-// [Missing] says what a bank lacks, [Measure] measures that and [Table] reads the result. A run
-// keeps to one of the methods in method.go: gradients on whole levels, gradients on sampled rows,
-// or scores of single matrices where there are no gradients.
+// [Missing] lists the estimates that a bank lacks, [Measure] computes them and [Table] reads them.
+// A run uses one of three methods: gradients on whole matrices, gradients on sampled rows or, if
+// the evaluator has no gradients, scoring the model with one matrix compressed at a time.
 //
-// [SplitMemory] also prices the types of the KV cache, and divides --memory between cache and
-// weights.
+// [SplitMemory] also estimates the cost of quantizing the KV cache, and divides a memory limit
+// between the KV cache and the weights.
 package price

@@ -1,11 +1,11 @@
-// Package refine rounds the matrices of a finished mix again, in the order of the model and in the
-// same types. Levels in a run's bank are independent of each other, so that a search can mix them.
-// Once the mix is fixed, each matrix can make up for the errors of those before it, and each row
-// for the errors of earlier rows.
+// Package refine improves a selected model by quantizing its matrices again, in model order and
+// with the same quantization types. During the search, matrices are quantized independently so that
+// they can be combined freely. Once the types are fixed, each matrix can compensate for the errors
+// of earlier matrices, and each row for the errors of earlier rows.
 //
-// [Plan] says which answer of a run to refine on how much text, and keeps the better form. [Do]
-// carries that out on any worker. [Work] is the same without a run.
+// [Plan] decides which result of a run to refine and on how much calibration data, and keeps the
+// better version. [Do] executes the plan on any worker. [Work] refines a model without a run.
 //
-// The arithmetic is elsewhere: the sums in [engine.Model.Retrace] and [engine.Model.OutputGrams],
-// the rounding in [builder.Builder.Refine].
+// [engine.Model.Retrace] and [engine.Model.OutputGrams] collect the statistics, and
+// [builder.Builder.Refine] does the quantization.
 package refine

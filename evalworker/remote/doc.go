@@ -1,18 +1,19 @@
-// Package remote lets machines that share only a store work on the same runs and trainings. The
-// store holds:
+// Package remote lets several machines work on the same job when they share only a store, such as
+// an S3 bucket. The store holds:
 //
-//	objects/DIGEST    files of run folders and models
-//	scores/DIGEST     scores, named as in a run folder
+//	objects/DIGEST    files of run directories and models
+//	scores/DIGEST     scores, named as in a run directory
 //	banks/ID/…        what a bank exchanges, see [bank.Remote]
-//	runs/NAME         the [Header] of a run folder's journal
-//	journals/NAME/N   what the Nth step has changed in the folder
+//	runs/NAME         the [Header] of a run directory's journal
+//	journals/NAME/N   what the Nth step has changed in the directory
 //
-// The machine that has a run folder carries out what decides: prepare, advance, choose, report,
-// write. The others get what a step of theirs needs of the folder as a parcel, whose digest is all
-// that a workflow knows, work on a copy of the folder, and give back levels, costs and scores.
-// Those are named by what they were made from, so that nothing is done twice and any worker can go
-// on.
+// The machine that has the run directory executes the coordinating steps: it prepares the run,
+// advances the search, selects results and writes the output. Other machines receive a parcel with
+// the files that their step needs; the workflow knows only the parcel's digest. They work on that
+// copy and return compressed matrices, KL costs and scores. Each result is named after its inputs,
+// so no work is repeated and any worker can continue it.
 //
-// After each step that decides, the changes of the folder go into its journal, from which any
-// machine can make a [Replica] and go on. A run that was handed to the workers has no other folder.
+// After each coordinating step, the changes to the run directory are appended to its journal. From
+// the journal, any machine can build a [Replica] and continue the run. A run that was submitted to
+// the workers exists only as its journal and such replicas.
 package remote

@@ -1,5 +1,5 @@
-// Package rundir reads and writes a run folder: the inputs that the run is pinned to, the steps of
-// its search, and their scores.
+// Package rundir reads and writes a run directory: the inputs that the run is pinned to, the steps
+// of its search, and their scores.
 //
 //	r, err := rundir.Open(folder)
 //	ask, err := r.ReadAsk(rundir.StepFile(3))

@@ -1,2 +1,2 @@
-// Package runtest makes and runs small jobs for the tests of evalworker and the packages below it.
+// Package runtest creates and runs small jobs for the tests of evalworker and its subpackages.
 package runtest

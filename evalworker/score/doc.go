@@ -1,5 +1,5 @@
-// Package score works on one model without a search: it scores it on a text or on multiple-choice
-// questions (eval), exports it (export), and writes its importance file.
+// Package score works on a single model, without a search. It evaluates the model on text or on
+// multiple-choice questions, exports it, and computes its importance matrix.
 //
-// The model may be a point of a finished run. Package writer writes the files themselves.
+// The model may be a result of a finished run. Package writer writes the exported files.
 package score

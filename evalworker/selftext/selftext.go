@@ -1,10 +1,10 @@
-// Package selftext lets a model write the text that it is calibrated, searched and tested on, so that
-// nobody has to find one that is like what the model was trained on.
+// Package selftext has a model generate its own calibration and evaluation data, so that users need
+// not find text that resembles its training data.
 //
 //	err := selftext.Write(ctx, slot, "run/text.txt", selftext.Options{Texts: 128, Tokens: 512}, progress)
 //
-// A model with a chat template writes both sides of conversations; another one writes documents. How
-// they begin varies, so that several languages and programs are among them.
+// A model with a chat template generates both sides of conversations. Other models generate
+// documents. The openings vary, so that the data covers several languages and source code.
 //
 // Williams et al., Self-calibration for Language Model Quantization and Pruning, arXiv 2410.17170; Xu
 // et al., Magpie, arXiv 2406.08464 (the questions of conversations).

@@ -1,5 +1,5 @@
-// Package speed measures time: [Bench] how fast this machine evaluates a model, [Levels] how long a
-// model takes for a token at each level of a search.
+// Package speed measures inference speed. [Bench] measures how fast this machine evaluates a model.
+// [Levels] measures the time per token for each compression level in a search space.
 //
-// What a run does with the times belongs in package evalworker.
+// Package evalworker decides how a run uses these times.
 package speed

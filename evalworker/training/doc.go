@@ -1,8 +1,10 @@
-// Package training fine-tunes a compressed model in a folder, so that a training can be interrupted
-// and resumed at any step: [Prepare] measures the model and pins the folder to its inputs, [Run]
-// continues from the last checkpoint, [Finish] writes a [Delta] and measures the model with it.
-// [NewPlan] estimates the size and cost of a job before it begins.
+// Package training fine-tunes a compressed model. It keeps its state in a directory, so training
+// can be interrupted and resumed at any step.
 //
-// The optimiser and the choice of trainable weights belong in sparseft, the options that users can
-// set in internal/jobs.
+// [NewPlan] estimates the size and cost of a job. [Prepare] evaluates the model and records the
+// job's inputs. [Run] trains from the last checkpoint. [Finish] writes the weight changes as a
+// [Delta] and evaluates the model with them.
+//
+// Package sparseft has the optimizer and selects the trainable weights. Package internal/jobs
+// defines the user's options.
 package training

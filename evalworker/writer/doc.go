@@ -1,6 +1,6 @@
-// Package writer writes a candidate as a model that runtimes load, and reads it back before it
-// takes its place. It decides what may be replaced there and what lies beside the model: its card,
-// and the adapter of a fine-tuning that the levels cannot take in.
+// Package writer writes a candidate as a model that runtimes can load, and reads it back before
+// moving it to its final path. It decides which existing files may be replaced. It also writes the
+// model card and, if a fine-tuning result cannot be merged into the compressed weights, an adapter.
 //
-// The formats themselves belong in package export, what a point of a run is in package evalworker.
+// Package export implements the file formats.
 package writer

@@ -1,4 +1,4 @@
-// Package catalog answers where a job lives and how far it has come, from folders alone.
+// Package catalog finds a job's directory and reads its state from there, without a server.
 //
 // A job's id follows from its settings, so equal work is found again: see [Catalog.Locate].
 // [ReadRow] says whether a job is done or why it stands still, and [ReachedBy] how far a run has

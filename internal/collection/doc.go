@@ -1,6 +1,6 @@
-// Package collection keeps a folder that is ready for the Hugging Face hub: GGUF files of one model
-// in several sizes, an importance file, a README with a picture, and the manifest from which the
-// README is derived.
+// Package collection maintains a directory that is ready for upload to the Hugging Face Hub. It
+// holds GGUF files of one model in several sizes, an importance matrix, a README with a chart, and
+// the manifest from which the README is generated.
 //
 //	c, err := collection.Open(folder)
 //	c.Recipe = recipe
@@ -10,6 +10,6 @@
 //	changed, err := c.Finish()
 //
 // The manifest is published with the files, so it names no path of this machine. Every step leaves
-// a folder that [Open] accepts, wherever a crash ends it. Compressing and measuring belong to runs,
-// and the hub's protocol to package hub.
+// a directory that [Open] accepts, wherever a crash ends it. Compressing and measuring belong to
+// runs, and the Hub's protocol to package hub.
 package collection

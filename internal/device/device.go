@@ -1,7 +1,9 @@
-// Package device says how fast a device computes each type of ggml, and so how fast it runs any mix of
-// them. The time of a token is a sum over the matrices that it reads, like the bytes of a file.
+// Package device describes how fast a device computes each ggml quantization type, and predicts the
+// speed of any combination of types. The time per token is a sum over the matrices that are read
+// for the token.
 //
-// Package evalworker/evaluator/llama measures such a table, and package search picks mixes by it.
+// Package evalworker/evaluator/llama measures these speeds, and package search uses them to choose
+// configurations.
 package device
 
 import (

@@ -1,10 +1,10 @@
 // Package durable writes files that are either complete or absent.
 //
-// A file is written under a temporary name in its own folder, synced, and renamed; the folder is
-// synced as well, so that the name survives a power cut. A crash leaves at most a temporary file,
-// which [Sweep] removes. [Write] replaces an existing file; [Create] and [Publish] never do.
-// [Folder] writes a whole folder of files atomically, and [Finish] does the last steps for a file
-// that takes long to write. [Lock] prevents several processes from writing the same file.
+// A file is written under a temporary name in its own directory, synced, and renamed; the directory
+// is synced as well, so that the name survives a power cut. A crash leaves at most a temporary
+// file, which [Sweep] removes. [Write] replaces an existing file; [Create] and [Publish] never do.
+// [Folder] writes a whole directory of files atomically, and [Finish] does the last steps for a
+// file that takes long to write. [Lock] prevents several processes from writing the same file.
 //
 // This package holds all fallbacks for file systems. It works without hard links, permissions,
 // locks and syncing of directories, and waits for files that Windows reports as in use. It needs

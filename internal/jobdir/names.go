@@ -1,5 +1,5 @@
-// Package jobdir is the one table of the names in a job's folder: what each holds, whether `jobs
-// rm` keeps it, and whether it travels to other machines. A new file in the folder of a run, a
+// Package jobdir is the one table of the names in a job's directory: what each holds, whether `jobs
+// rm` keeps it, and whether it travels to other machines. A new file in the directory of a run, a
 // training or a search for subnetworks needs a constant and a row here, and no other list.
 //
 // The contents of the files belong to the packages that write them.

@@ -1,7 +1,7 @@
-// Package launch carries jobs out on a Temporal server: the user's own, the one that another
-// command runs on the data folder, or one that it starts in this process, with workers.
+// Package launch runs jobs on a Temporal server. It uses the user's own server, joins one that
+// another command runs for the same data directory, or starts one with workers in this process.
 //
-// [Launcher.Execute] starts a planned job and follows it, also through the end of a server.
-// [Launcher.PlanOrHandOver] gives a run to workers that share only a store, and
-// [Launcher.RunWorker] and [Launcher.RunServer] are the commands that stay.
+// [Launcher.Execute] starts a planned job and follows it, even if the server is replaced.
+// [Launcher.PlanOrHandOver] submits a run to workers that share only a store. [Launcher.RunWorker]
+// and [Launcher.RunServer] implement the long-running commands.
 package launch

@@ -1,3 +1,3 @@
-// Package modeltest has tiny random models for tests: as folders of Hugging Face transformers and
-// as GGUF files, valid or not. Tests of real inference use the model of package builtin.
+// Package modeltest creates tiny random models for tests, as valid or invalid Hugging Face
+// checkpoints and GGUF files. Tests of real inference use the model in package builtin.
 package modeltest

@@ -1,6 +1,6 @@
-// Package publish makes a collection: a folder with files of a model in several sizes and their
-// README, which it may upload to the Hugging Face hub. It runs the jobs for the sizes that the
-// folder lacks. Package collection knows what is in such a folder.
+// Package publish makes a collection: a directory with files of a model in several sizes and their
+// README, which it may upload to the Hugging Face Hub. It runs the jobs for the sizes that the
+// directory lacks. Package collection knows what is in such a directory.
 package publish
 
 import (

@@ -1,9 +1,10 @@
-// Package start writes the commands that start a compressed model in its runtimes, with all that
-// its figures have assumed: the adapter, the context and its cache, the threads, the split between
-// card and CPU. Where a runtime cannot be told one of them, a note says so.
+// Package start generates the commands that start a compressed model in its runtimes. They include
+// every setting that the reported figures assume: the adapter, the context length, the KV cache
+// type, the thread count, and the split between GPU and CPU. If a runtime lacks one of these
+// settings, a note says so.
 //
-// Each command is one program with its arguments, so that POSIX shells, cmd.exe and PowerShell all
-// take it. What a figure is belongs to the packages that measure it.
+// Each command is a single program with arguments, so it works in POSIX shells, cmd.exe and
+// PowerShell.
 package start
 
 import (

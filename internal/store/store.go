@@ -1,6 +1,6 @@
-// Package store keeps the artefacts of runs where workers on other machines reach them: in a bucket
-// or in a folder that the machines share. What an artefact means belongs in the packages that write
-// it.
+// Package store keeps the artifacts of runs where workers on other machines reach them: in a bucket
+// or in a directory that the machines share. What an artifact means belongs in the packages that
+// write it.
 //
 //	s, err := store.Open(ctx, "s3://bucket/folder", cloud.Dial)
 //	digest, err := s.Add(ctx, data)        // named by its SHA-256

@@ -1,5 +1,5 @@
-// Package gguf reads and writes the container format of GGUF files: keys with values, and named
-// arrays in ggml's types. The meaning of keys and names for a model belongs in package model.
+// Package gguf reads and writes the GGUF container format, which holds key-value metadata and named
+// tensors in ggml's types. Package model interprets the keys and tensor names.
 //
 //	f, err := gguf.Parse(data)
 //	...

@@ -1,6 +1,6 @@
-// Package imatrix reads and writes importance files of llama.cpp: for each matrix of a model, the
-// mean squares of what it is multiplied by, as its tool llama-imatrix measures them on a text and
-// llama-quantize --imatrix takes them.
+// Package imatrix reads and writes llama.cpp's importance matrix (imatrix) files. For each weight
+// matrix, such a file holds the mean squares of the input activations on some calibration data. The
+// tool llama-imatrix writes these files, and llama-quantize reads them.
 //
 //	f, err := imatrix.Parse(data)
 //	...

@@ -9,5 +9,5 @@
 // A [Vocabulary] is the file-independent form of a tokenizer: [Folder] and [GGUF] read it, its
 // methods write it. Tokenizers with unsupported features are refused when they are read.
 //
-// Preparing text (filling in chat templates, cutting windows) does not belong here.
+// This package does not apply chat templates or split text into sequences.
 package tokenizer

@@ -4,8 +4,8 @@
 //	acts := &flowtest.Activities{Steps: 5}
 //	acts.Register(worker)
 //
-// They keep in memory what the real activities keep in the run folder and follow the same rules:
-// the optimiser receives a step only when all its candidates are scored, and no candidate is scored
+// They keep in memory what the real activities keep in the run directory and follow the same rules:
+// the optimizer receives a step only when all its candidates are scored, and no candidate is scored
 // twice. Their results depend on nothing but the step.
 package flowtest
 

@@ -1,6 +1,6 @@
-// Package payload holds what workflows and activities tell each other: inputs, results, progress
-// and the status that the command line and the web page show. Recorded histories hold these types
-// as JSON, so fields are only ever added.
+// Package payload defines the data that workflows and activities exchange: inputs, results,
+// progress, and the status that the command line and the web UI show. Workflow histories store
+// these types as JSON, so fields may be added but never removed or renamed.
 //
-// What the workflows do belongs in package workflows.
+// The workflows themselves are in package workflows.
 package payload

@@ -1,9 +1,9 @@
-// Package llama is the [evaluator.Evaluator] that computes with llama.cpp's own libraries: any
-// model that llama.cpp loads, on any device that it knows. It gives scores, second moments and Gram
-// matrices of inputs, and writes texts; it gives no gradients.
+// Package llama implements [evaluator.Evaluator] with llama.cpp's libraries, so it works with any
+// model and device that llama.cpp supports. It computes scores, second moments and Gram matrices of
+// activations, and generates text. It cannot compute gradients.
 //
-// A model is loaded once, with floating-point weights, by a child process for its device;
-// candidates overwrite them in place. Scores come from the decoded weights: a runtime that
-// multiplies by the packed ones also rounds activations. They depend on the version of llama.cpp
-// and on the device.
+// A child process for each device loads the model once, with floating-point weights, and each
+// candidate overwrites those weights in place. Scores therefore come from dequantized weights, and
+// do not include the activation quantization that a runtime applies to a quantized file. They
+// depend on the version of llama.cpp and on the device.
 package llama

@@ -1,4 +1,4 @@
-// Package trainingtest makes training folders for tests.
+// Package trainingtest makes training directories for tests.
 package trainingtest
 
 import (

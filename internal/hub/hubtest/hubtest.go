@@ -1,4 +1,4 @@
-// Package hubtest provides a small Hugging Face hub on the local machine for tests.
+// Package hubtest provides a small Hugging Face Hub on the local machine for tests.
 package hubtest
 
 import (
