@@ -43,7 +43,7 @@ func WriteCurves(w io.Writer, name, title, x, y string, curves []Curve) error {
 	end := 0.0
 	for _, c := range curves {
 		if len(c.Y) != max(len(c.X), 1) || slices.ContainsFunc(slices.Concat(c.X, c.Y), func(v float64) bool { return !(v > 0) }) {
-			return fmt.Errorf("report: curve %s has no place on logarithmic axes: %v against %v", c.Name, c.Y, c.X)
+			return fmt.Errorf("report: curve %s cannot be drawn on logarithmic axes: %v against %v", c.Name, c.Y, c.X)
 		}
 		end = slices.Max(append([]float64{end}, c.X...))
 	}

@@ -17,7 +17,8 @@ import (
 	"github.com/paretopress/paretopress/objective"
 )
 
-var errUnmeasured = errors.New("report: nothing is measured yet, as after run --quick; run --resume measures")
+var errUnmeasured = errors.New("report: nothing is measured yet, as is usual after run --quick; " +
+	"use run --resume to measure the result")
 
 // WriteFront writes a figure of size against KL divergence, with standard errors, of what runs found
 // and of their baselines, in a format: svg, png or pdf. It is 16 cm wide, and a PNG has 300 dots an

@@ -144,7 +144,7 @@ func mapOf(run Run) (out layerMap, err error) {
 		out.cells, out.blocks = append(out.cells, c), max(out.blocks, c.block+1)
 	}
 	if len(out.cells) == 0 {
-		return out, errors.New("report: the units of the model lie in no blocks to draw")
+		return out, errors.New("report: there is nothing to draw, because none of the model's units belongs to a layer")
 	}
 	return out, nil
 }

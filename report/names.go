@@ -89,7 +89,7 @@ func baselineName(kinds []string) string {
 		case kind == "owl":
 			names = append(names, "OWL")
 		case kind == "random":
-			names = append(names, "a random mix")
+			names = append(names, "random levels")
 		case kind != kindLevel:
 			names = append(names, kind)
 		}

@@ -48,15 +48,15 @@ func (r *Run) beside(other Model) string {
 	ours := fmt.Sprintf("the run's %s, %s", name, size)
 	switch {
 	case max(m.KL.Value, other.KL.Value) < objective.AsGood:
-		return fmt.Sprintf("So is %s: size and speed decide.", ours)
+		return fmt.Sprintf("So is %s. Choose by size and speed.", ours)
 	case !objective.Ranks(m.KL, other.KL):
-		return fmt.Sprintf("Within the noise it is equal to %s: size and speed decide.", ours)
+		return fmt.Sprintf("Within the measurement error it is equal to %s. Choose by size and speed.", ours)
 	case other.KL.Value < objective.AsGood: // whose ratio would be one of noise
 		return fmt.Sprintf("It is closer to the original than %s.", ours)
 	case other.KL.Value < m.KL.Value:
-		return fmt.Sprintf("It is %.1f times as close to the original as %s.", m.KL.Value/other.KL.Value, ours)
+		return fmt.Sprintf("It has %.1f times lower KL divergence than %s.", m.KL.Value/other.KL.Value, ours)
 	case m.KL.Value < objective.AsGood:
 		return fmt.Sprintf("It is farther from the original than %s.", ours)
 	}
-	return fmt.Sprintf("It is %.1f times as far from the original as %s.", other.KL.Value/m.KL.Value, ours)
+	return fmt.Sprintf("It has %.1f times the KL divergence of %s.", other.KL.Value/m.KL.Value, ours)
 }

@@ -24,11 +24,11 @@ func TestAddOther(t *testing.T) {
 		other Model
 		want  string
 	}{
-		{sized("worse.gguf", 1995, 0.05), "It is 2.5 times as far from the original as the run's middle, of the same size."},
-		{sized("better.gguf", 2500, 0.01), "It is 2.0 times as close to the original as the run's middle, which is 20 % smaller."},
-		{sized("tiny.gguf", 500, 0.1), "It is 2.0 times as close to the original as the run's small, which is 100 % larger."},
-		{sized("equal.gguf", 2000, 0.021), "Within the noise it is equal to the run's middle, of the same size: size and speed decide."},
-		{sized("fine.gguf", 4000, 0.003), "So is the run's large, of the same size: size and speed decide."},
+		{sized("worse.gguf", 1995, 0.05), "It has 2.5 times the KL divergence of the run's middle, of the same size."},
+		{sized("better.gguf", 2500, 0.01), "It has 2.0 times lower KL divergence than the run's middle, which is 20 % smaller."},
+		{sized("tiny.gguf", 500, 0.1), "It has 2.0 times lower KL divergence than the run's small, which is 100 % larger."},
+		{sized("equal.gguf", 2000, 0.021), "Within the measurement error it is equal to the run's middle, of the same size. Choose by size and speed."},
+		{sized("fine.gguf", 4000, 0.003), "So is the run's large, of the same size. Choose by size and speed."},
 	} {
 		if got := run.AddOther(c.other); got.Worth != c.want {
 			t.Errorf("%s: %q, want %q", c.other.Name, got.Worth, c.want)

@@ -46,7 +46,7 @@ func WriteSizes(w io.Writer, title string, sizes []Size) error {
 	}
 	// A long label on a logarithmic axis makes gonum/plot shrink the plot, so the title explains
 	// it.
-	p := newPlot("distance from the original: lower is better", "file size, "+unit, "KL")
+	p := newPlot("KL divergence from the original: lower is better", "file size, "+unit, "KL")
 	face := font.DefaultCache.Lookup(p.Title.TextStyle.Font, p.Title.TextStyle.Font.Size).Face
 	lacksGlyph := func(r rune) bool {
 		glyph, err := face.GlyphIndex(nil, r)

@@ -76,7 +76,7 @@ func (p *pipeline) intake(ctx workflow.Context) error {
 		}
 	}
 	ask := payload.IntakeInput{Run: p.in, ID: info.WorkflowExecution.ID, Start: info.FirstRunID}
-	in, err := do[payload.RunInput](turn(ctx, turnPrepare), p.in.Tuning, ActivityIntake, "a folder for the job", ask)
+	in, err := do[payload.RunInput](turn(ctx, turnPrepare), p.in.Tuning, ActivityIntake, "create the run directory", ask)
 	if err != nil {
 		return err
 	}
@@ -256,12 +256,12 @@ func (p *pipeline) finalists(ctx workflow.Context, step int) error {
 // failure is only logged, since the run reports again at its end.
 func (p *pipeline) answered(ctx workflow.Context) error {
 	in := payload.ReportInput{Folder: p.in.Folder, Step: -1, Partial: true}
-	report, err := attempt[payload.ReportResult](turn(ctx, turnFile), p.in.Tuning, ActivityReport, "front.json with the answers measured", 2, in)
+	report, err := attempt[payload.ReportResult](turn(ctx, turnFile), p.in.Tuning, ActivityReport, "front.json with the results measured", 2, in)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
-		workflow.GetLogger(ctx).Warn("no early report", "error", err)
+		workflow.GetLogger(ctx).Warn("could not write the early report", "error", err)
 		return nil
 	}
 	p.status.Report = &report
@@ -281,9 +281,9 @@ func (p *pipeline) salvage(ctx workflow.Context) {
 	patient, release := workflow.NewDisconnectedContext(ctx)
 	defer release()
 	in := payload.ReportInput{Folder: p.in.Folder, Step: -1, Partial: true}
-	report, err := attempt[payload.ReportResult](turn(patient, turnFile), p.in.Tuning, ActivityReport, "front.json of what is scored", 2, in)
+	report, err := attempt[payload.ReportResult](turn(patient, turnFile), p.in.Tuning, ActivityReport, "front.json of the candidates scored so far", 2, in)
 	if err != nil {
-		workflow.GetLogger(ctx).Warn("no report of the unfinished run", "error", err)
+		workflow.GetLogger(ctx).Warn("could not write the report of the unfinished run", "error", err)
 		return
 	}
 	p.status.Report = &report

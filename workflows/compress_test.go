@@ -271,7 +271,7 @@ func TestStepOutOfOrder(t *testing.T) {
 	acts := &flowtest.Activities{}
 	e := newEnv(t, acts, 0, 0)
 	e.OnActivity(workflows.ActivityAdvance, mock.Anything, mock.Anything).Return(payload.AdvanceResult{Step: 7, Ask: "log/000007.json"}, nil)
-	require.ErrorContains(t, e.failure(input()), "step 7 was to follow -1")
+	require.ErrorContains(t, e.failure(input()), "step 7 does not follow step -1")
 }
 
 func TestCancelledRunStillReports(t *testing.T) {

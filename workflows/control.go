@@ -23,9 +23,9 @@ func (p *pipeline) handle(ctx workflow.Context) error {
 		check      func() error
 		apply      func()
 	}{
-		{UpdatePause, "give the machines back until resumed", p.mayPause, func() { p.control.Paused = true }},
-		{UpdateResume, "go on after a pause", p.mayResume, func() { p.control.Paused = false }},
-		{UpdateStop, "finish now with what is there", p.mayStop, func() {
+		{UpdatePause, "pause the run and free its workers", p.mayPause, func() { p.control.Paused = true }},
+		{UpdateResume, "continue after a pause", p.mayResume, func() { p.control.Paused = false }},
+		{UpdateStop, "finish now with the results so far", p.mayStop, func() {
 			p.control.Stop, p.control.Paused = true, false
 			p.enough = p.status.Phase == payload.PhaseFinalists
 		}},
@@ -140,7 +140,7 @@ func (p *pipeline) forward(ctx workflow.Context) {
 		c := p.control
 		p.sent = c.Seq
 		if err := p.child.SignalChildWorkflow(ctx, signalControl, c).Get(ctx, nil); err != nil {
-			workflow.GetLogger(ctx).Info("the search or training has ended before it could be told", "error", err)
+			workflow.GetLogger(ctx).Info("the search or training ended before it received the request", "error", err)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func (p *pipeline) costs(ctx workflow.Context) error {
 	}
 	p.status.Experts = built.Experts
 	return eachRange(turn(ctx, turnCosts), ranges, func(ctx workflow.Context, i int, r [2]int) error {
-		summary := fmt.Sprintf("costs of levels, range %d/%d", i+1, len(ranges))
+		summary := fmt.Sprintf("KL costs of levels, range %d/%d", i+1, len(ranges))
 		_, err := do[payload.MeasureCostsResult](ctx, p.in.Tuning, ActivityMeasureCosts, summary, payload.MeasureCostsInput{Folder: p.in.Folder, From: r[0], To: r[1], Shared: p.status.Prepared.Shared})
 		return err
 	})

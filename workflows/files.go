@@ -17,7 +17,7 @@ func (p *pipeline) early(ctx workflow.Context) error {
 		return nil
 	}
 	if _, err := p.soFar(ctx, 2, ""); err != nil && ctx.Err() == nil {
-		workflow.GetLogger(ctx).Warn("no early files", "error", err)
+		workflow.GetLogger(ctx).Warn("could not write the initial files", "error", err)
 		return nil
 	}
 	return ctx.Err()
@@ -56,7 +56,7 @@ func (p *pipeline) refresh(ctx workflow.Context) (end func()) {
 				continue
 			}
 			if _, err := p.soFar(ctx, 1, ""); err != nil && ctx.Err() == nil {
-				workflow.GetLogger(ctx).Warn("no better files", "error", err)
+				workflow.GetLogger(ctx).Warn("could not write the improved files", "error", err)
 			}
 		}
 	})

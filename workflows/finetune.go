@@ -44,7 +44,7 @@ func (t *training) run(ctx workflow.Context) (more bool, err error) {
 			return false, err
 		}
 		if t.in.Tuning.Elsewhere() {
-			shared, err := do[payload.ShareTrainingResult](ctx, t.in.Tuning, ActivityShareTraining, "the training for other machines", payload.ShareTrainingInput{Folder: t.in.Folder})
+			shared, err := do[payload.ShareTrainingResult](ctx, t.in.Tuning, ActivityShareTraining, "share the training with other machines", payload.ShareTrainingInput{Folder: t.in.Folder})
 			if err != nil {
 				return false, err
 			}
@@ -114,7 +114,8 @@ func (t *training) train(ctx workflow.Context, to int) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case failed == nil && res.Step < to:
-		return temporal.NewNonRetryableApplicationError(fmt.Sprintf("workflows: step %d was to be reached, the training is at %d", to, res.Step), ErrLogConflict, nil)
+		return temporal.NewNonRetryableApplicationError(fmt.Sprintf("workflows: expected the training to reach "+
+			"step %d, but it is at step %d", to, res.Step), ErrLogConflict, nil)
 	case failed == nil:
 		t.take(res)
 		t.show(ctx)

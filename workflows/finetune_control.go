@@ -22,9 +22,9 @@ func (t *training) handle(ctx workflow.Context) error {
 		check      func() error
 		apply      func(*payload.Control)
 	}{
-		{UpdatePause, "give the machine back until resumed", t.mayPause, func(c *payload.Control) { c.Paused = true }},
-		{UpdateResume, "go on after a pause", t.mayResume, func(c *payload.Control) { c.Paused = false }},
-		{UpdateStop, "finish now with what is trained", t.mayStop, func(c *payload.Control) { c.Stop, c.Paused = true, false }},
+		{UpdatePause, "pause the training and free its worker", t.mayPause, func(c *payload.Control) { c.Paused = true }},
+		{UpdateResume, "continue after a pause", t.mayResume, func(c *payload.Control) { c.Paused = false }},
+		{UpdateStop, "finish now with the weights trained so far", t.mayStop, func(c *payload.Control) { c.Stop, c.Paused = true, false }},
 	} {
 		err := workflow.SetUpdateHandlerWithOptions(ctx, u.name, func(ctx workflow.Context) (payload.Control, error) {
 			u.apply(&t.st.Control)
@@ -38,7 +38,8 @@ func (t *training) handle(ctx workflow.Context) error {
 	}
 	err := workflow.SetUpdateHandlerWithOptions(ctx, UpdateExtend, func(workflow.Context, payload.ExtendInput) (payload.Control, error) { return t.st.Control, nil },
 		workflow.UpdateHandlerOptions{Validator: func(payload.ExtendInput) error {
-			return errors.New("cannot extend a training, whose learning rate falls to its last step: train what came of it anew")
+			return errors.New("cannot extend a training, because its learning rate schedule ends at its last " +
+				"step: start a new training from its result")
 		}})
 	if err != nil {
 		return err
@@ -70,7 +71,7 @@ func (t *training) mayResume() error {
 	case t.st.Control.Paused:
 		return nil
 	case t.st.Parent.Paused:
-		return errors.New("the run that this training belongs to is paused: resume that")
+		return errors.New("the run that this training belongs to is paused: resume that run")
 	}
 	return errors.New("not paused")
 }

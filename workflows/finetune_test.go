@@ -201,7 +201,7 @@ func TestFinetuneShortOfItsStop(t *testing.T) {
 	acts := &flowtest.Activities{}
 	e := newTraining(t, acts, 0)
 	e.OnActivity(workflows.ActivityTrain, mock.Anything, mock.Anything).Return(payload.TrainResult{Step: 3}, nil)
-	require.ErrorContains(t, e.untrained(tuned()), "step 4 was to be reached")
+	require.ErrorContains(t, e.untrained(tuned()), "to reach step 4")
 }
 
 // Machines without the folder train, and the one that has it collects the result.

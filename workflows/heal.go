@@ -114,7 +114,7 @@ func (p *pipeline) scoreHealed(ctx workflow.Context, in payload.ScoreHealedInput
 		if err != nil {
 			return err
 		}
-		in.Shared, in.Measured, what = "", &measured, what+", noted"
+		in.Shared, in.Measured, what = "", &measured, what+", recorded"
 	}
 	_, err := do[payload.ScoreHealedResult](ctx, p.in.Tuning, ActivityScoreHealed, what, in)
 	return err

@@ -121,5 +121,5 @@ const errUnknownActivity = "ActivityNotRegisteredError"
 
 // outdated explains such an error.
 func outdated(worker string) string {
-	return fmt.Sprintf("worker %s is of an older version, which does not know this step; update it", worker)
+	return fmt.Sprintf("worker %s runs an older version that does not support this step; update it", worker)
 }

@@ -60,7 +60,7 @@ func TestSpeedOnPage(t *testing.T) {
 
 func TestHealingOnPage(t *testing.T) {
 	s := payload.Status{Healing: &payload.Healing{Done: 1, Total: 2, Steps: 24, Mixes: 2, Flow: "r1/heal/d"}}
-	require.Contains(t, runPage(payload.RunInput{}, s), "- healing: 2 mixes, 24 steps each, 1 done, workflow `r1/heal/d`\n")
+	require.Contains(t, runPage(payload.RunInput{}, s), "- healing: 2 configurations, 24 steps each, 1 done, workflow `r1/heal/d`\n")
 	s.Healing.Mixes = 0
 	require.Contains(t, runPage(payload.RunInput{}, s), "- healing: 1 of 2 points, workflow `r1/heal/d`\n")
 }
@@ -101,7 +101,7 @@ func TestTrainingPage(t *testing.T) {
 prepare → **train** → finish → done
 
 - model: SmolLM2 llama, 80.00 MB
-- trains: 2000000 weights of 210 matrices, on 60 examples
+- trains: 2000000 parameters in 210 matrices, on 60 examples
 - note: 2 examples are cut
 - step 64 of 128, loss 0.2500, 819 tokens/s, 5m20s left
 - folder: ` + "`/runs/t1`" + `
@@ -126,7 +126,7 @@ func TestSubnetsPage(t *testing.T) {
 |---|---|---|---|
 | sorted | a model | done |  |
 | first | a search | done | [n1-first](namespaces/default/workflows/n1-first) |
-| **tune** | a training | at work | [n1-tune](namespaces/default/workflows/n1-tune/e1/user-metadata) |
+| **tune** | a training | running | [n1-tune](namespaces/default/workflows/n1-tune/e1/user-metadata) |
 | tuned | a model |  |  |
 
 - folder: ` + "`/runs/n1`\n"

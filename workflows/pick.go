@@ -13,7 +13,7 @@ func (p *pipeline) pick(ctx workflow.Context) error {
 	if !p.status.Prepared.Picks {
 		return nil
 	}
-	res, err := do[payload.PickResult](turn(ctx, turnFile), p.in.Tuning, ActivityPick, "the mix of levels with the least sum of costs", payload.PickInput{Folder: p.in.Folder})
+	res, err := do[payload.PickResult](turn(ctx, turnFile), p.in.Tuning, ActivityPick, "select the configuration with the lowest estimated KL cost", payload.PickInput{Folder: p.in.Folder})
 	if err != nil {
 		return err
 	}
@@ -23,7 +23,7 @@ func (p *pipeline) pick(ctx workflow.Context) error {
 			return err
 		}
 	}
-	if _, err := build(turn(ctx, turnAnswer), p.in.Tuning, "levels of the first answer", res.Build, payload.BuildLevelsInput{Folder: p.in.Folder, Ask: res.Ask, Shared: res.Shared}); err != nil {
+	if _, err := build(turn(ctx, turnAnswer), p.in.Tuning, "levels of the initial result", res.Build, payload.BuildLevelsInput{Folder: p.in.Folder, Ask: res.Ask, Shared: res.Shared}); err != nil {
 		return err
 	}
 	p.status.Pick = &res

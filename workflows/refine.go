@@ -45,7 +45,7 @@ func (p *pipeline) refine(ctx workflow.Context, began time.Time) (ended string, 
 		}
 		verdict, ended, err := p.refineOne(ctx, plan, limit)
 		if ended == payload.EndedTime {
-			p.status.NotRefined = "its time was up; --resume with a longer --time goes on where refining stood"
+			p.status.NotRefined = "the time limit was reached; use --resume with a longer --time to continue refining"
 			return "", nil
 		}
 		if verdict == nil {

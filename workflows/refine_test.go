@@ -30,7 +30,7 @@ func TestRefiningInTime(t *testing.T) {
 		note     string
 	}{
 		{0, 1, ""},
-		{15 * time.Minute, 0, "its time was up"},
+		{15 * time.Minute, 0, "the time limit was reached"},
 		{25 * time.Minute, 2, ""}, // what was chosen to fit is finished
 	} {
 		e, in := refining(t, c.limit)

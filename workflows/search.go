@@ -101,7 +101,7 @@ func (s *searcher) loop(ctx workflow.Context) (more bool, err error) {
 		}
 		if adv.Step != s.st.Step+1 {
 			return false, temporal.NewNonRetryableApplicationError(
-				fmt.Sprintf("workflows: step %d was to follow %d", adv.Step, s.st.Step), ErrLogConflict, nil)
+				fmt.Sprintf("workflows: step %d does not follow step %d", adv.Step, s.st.Step), ErrLogConflict, nil)
 		}
 		s.batches.shared = adv.Shared
 		label := fmt.Sprintf("gen %d", adv.Generation)

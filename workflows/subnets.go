@@ -23,7 +23,7 @@ func Subnets(ctx workflow.Context, in payload.SubnetsInput) (payload.SubnetsResu
 	if err := s.enter(ctx, payload.PhasePrepare); err != nil {
 		return out, err
 	}
-	plan, err := do[payload.PrepareSubnetsResult](ctx, in.Tuning, ActivityPrepareSubnets, "folders of the steps", payload.PrepareSubnetsInput{Folder: in.Folder, ID: in.ID})
+	plan, err := do[payload.PrepareSubnetsResult](ctx, in.Tuning, ActivityPrepareSubnets, "directories of the steps", payload.PrepareSubnetsInput{Folder: in.Folder, ID: in.ID})
 	if err != nil {
 		return out, err
 	}
@@ -113,7 +113,7 @@ func subnetsPage(in payload.SubnetsInput, st payload.Status, namespace string) s
 			case s.Done:
 				state = "done"
 			case i == n.At:
-				name, state = "**"+name+"**", "at work"
+				name, state = "**"+name+"**", "running"
 			}
 			if i == n.At && st.Phase == payload.PhaseDone {
 				state = "stopped by the user"

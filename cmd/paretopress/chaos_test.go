@@ -164,7 +164,7 @@ func TestInterrupt(t *testing.T) {
 		t.Errorf("another job: %d steps of the killed one, had %d\n%s", steps(), before, tail(p.err.String()))
 	}
 	// The other job may end before the killed one would make a step, so its messages count too.
-	if said := p.err.String(); !strings.Contains(said, name+" was killed before its end and waits") || strings.Contains(said, "runs on this server") {
+	if said := p.err.String(); !strings.Contains(said, name+" was killed before it finished; resume it") || strings.Contains(said, "is running on this server") {
 		t.Errorf("the killed job was not halted:\n%s", tail(said))
 	}
 	start(t, data, again...).succeeds(t)
@@ -193,7 +193,7 @@ func TestSuccessor(t *testing.T) {
 		}
 	}
 	checkFront(t, out, want)
-	if took := strings.Count(second.err.String()+third.err.String(), "this one runs it now"); took == 0 {
+	if took := strings.Count(second.err.String()+third.err.String(), "this command now runs the server"); took == 0 {
 		t.Errorf("nobody took the server over:\n%s\n%s", tail(second.err.String()), tail(third.err.String()))
 	}
 	if _, err := os.Stat(filepath.Join(data, "first", "front.json")); err == nil {

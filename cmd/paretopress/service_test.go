@@ -64,7 +64,7 @@ func TestSubmitAndLeave(t *testing.T) {
 	id := strings.TrimSpace(submit.out.String())
 	require.Equal(t, id+"\n", s.ask("laptop", submit.Args[1:]...))
 	require.NoError(t, errors.Join(os.RemoveAll(job[1]), os.Remove(job[3])))
-	stranger.says(t, "lacks the key of a job")
+	stranger.says(t, "lacks its encryption key")
 
 	free := s.fill(0)
 	worker := s.work(0)
@@ -197,7 +197,7 @@ func TestServicePage(t *testing.T) {
 	}
 	require.NoError(t, json.Unmarshal([]byte(s.ask("desk", append(export, "--json")...)), &stale))
 	require.Equal(t, second, stale.Run)
-	require.Equal(t, []string{"a later one is not done: " + third.ID + " (failed); " + third.Why}, stale.Notes)
+	require.Equal(t, []string{"a later run has not finished: " + third.ID + " (failed); " + third.Why}, stale.Notes)
 	require.Contains(t, s.ask("desk", "jobs", "show", flag("schedule-id")), third.Why)
 
 	_, err = c.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: "wrong", TaskQueue: flag("task-queue")}, flag("type"), "size: 2MB\nout: /etc")

@@ -42,9 +42,9 @@ func (cat *Catalog) Enter(ctx context.Context, k Kind, p Location, alone bool, w
 		}
 		switch release(); {
 		case id != "" && id != p.ID:
-			return nil, Taken(fault.BadSetting("out", "another job, %s, has just begun in %s; take another folder", id, p.Folder))
+			return nil, Taken(fault.BadSetting("out", "another job, %s, has just begun in %s; choose another directory", id, p.Folder))
 		case try == briefTries && alone:
-			cat.Say("another program is at work in %s; waiting for its end", p.Folder)
+			cat.Say("another program is working in %s; waiting for it to finish", p.Folder)
 		case try == briefTries:
 			return nil, errClaimed(p.Folder)
 		}
@@ -96,5 +96,5 @@ func hold(try func(path string) (func(), error), folder string) (release func(),
 }
 
 func errClaimed(folder string) error {
-	return fault.Mark(fault.ErrUnavailable, errors.New("a Go program is at work on the run in "+folder+" without a server; commands can only read its state and its front"))
+	return fault.Mark(fault.ErrUnavailable, errors.New("a Go program is working on the run in "+folder+" without a server; commands can only read its state and its front"))
 }

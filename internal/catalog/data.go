@@ -90,7 +90,7 @@ func (cat *Catalog) ExplainData(err error) error {
 // current one instead.
 func (cat *Catalog) NeedData() error {
 	if cat.Data == "" {
-		return fault.Usage("there is no data folder, since HOME is not set: name one with --data or PARETOPRESS_DATA")
+		return fault.Usage("there is no data directory, since HOME is not set: name one with --data or PARETOPRESS_DATA")
 	}
 	return nil
 }

@@ -39,4 +39,4 @@ func CheckOut(path string) error {
 }
 
 // otherData is the way forward from a data folder that cannot be used.
-const otherData = "name a folder that can be written to with --data or PARETOPRESS_DATA"
+const otherData = "choose a writable directory with --data or PARETOPRESS_DATA"

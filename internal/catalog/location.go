@@ -148,7 +148,8 @@ func (cat *Catalog) Locate(k Kind, name string, key []byte, at Where, keyIn func
 			return p, err
 		}
 		if string(old) != string(key) {
-			return p, Taken(fault.BadSetting("out", "%s holds a %s of another job%s; take another folder, or continue that one with %s --resume --out %s", p.Folder, k.Name, at.unlike(old, key), k.Command, jobs.ShellWord(p.Folder)))
+			return p, Taken(fault.BadSetting("out", "%s holds a %s of another job%s; choose another directory, "+
+				"or continue that one with %s --resume --out %s", p.Folder, k.Name, at.unlike(old, key), k.Command, jobs.ShellWord(p.Folder)))
 		}
 		p.Exists = true
 		p.ID, err = jobs.ReadID(p.Folder) // a copy has its own
@@ -173,7 +174,7 @@ func (cat *Catalog) Locate(k Kind, name string, key []byte, at Where, keyIn func
 	if !row.Done() {
 		return p, fault.Usage("this job was started in %s; continue it with: paretopress %s --resume --out %s", earlier, k.Command, jobs.ShellWord(earlier))
 	}
-	cat.Say("copying what was done in %s to %s", earlier, p.Folder)
+	cat.Say("copying the existing results from %s to %s", earlier, p.Folder)
 	p.Exists = true
 	p.ID = ownID
 	if err := copyJob(earlier, p.Folder, p.ID, k.named()); err != nil {
@@ -217,7 +218,7 @@ func (k Kind) Begun(folder string) (bool, error) {
 		return false, nil
 	}
 	if errors.Is(err, hidden.ErrNotDir) {
-		return false, fault.BadSetting("out", "%s is a file; give a folder", folder)
+		return false, fault.BadSetting("out", "%s is a file; give a directory", folder)
 	}
 	names := map[string]bool{}
 	for _, e := range entries {
@@ -234,17 +235,17 @@ func (k Kind) Begun(folder string) (bool, error) {
 // the files of a model that it reads.
 func (k Kind) checkOut(folder string, models []string) error {
 	if other, err := KindAt(folder); err == nil && other != k {
-		return fault.BadSetting("out", "%s holds a %s; take another folder", folder, other.Name)
+		return fault.BadSetting("out", "%s holds a %s; choose another directory", folder, other.Name)
 	}
 	if model := durable.Covers(folder, models...); model != "" {
-		return fault.BadSetting("out", "%s holds the model %s; take another folder", folder, model)
+		return fault.BadSetting("out", "%s holds the model %s; choose another directory", folder, model)
 	}
 	var old []string
 	if _, err := jobs.ReadID(folder); err == nil && Exists(filepath.Join(folder, k.file)) { // otherwise one of them is the user's own
 		old = k.named()
 	}
 	if err := durable.Free(folder, old, k.names.Names(jobdir.Replaced)...); err != nil {
-		return fault.BadSetting("out", "%w; take another folder", err)
+		return fault.BadSetting("out", "%w; choose another directory", err)
 	}
 	return nil
 }

@@ -116,7 +116,7 @@ func (cat *Catalog) FindRun(run string) (string, error) {
 			continue
 		}
 		if _, err := results.ReadFrontSoFar(step.Path); !errors.Is(err, fs.ErrNotExist) {
-			cat.Say("of the search %s, the step %s", run, step.Name)
+			cat.Say("using the results of search %s, step %s", run, step.Name)
 			return step.Path, err
 		}
 	}
@@ -181,7 +181,7 @@ func (cat *Catalog) FindKind(name string, k Kind) (string, error) {
 		return "", err
 	}
 	if !Exists(filepath.Join(folder, k.file)) {
-		return "", fault.Usage("%s is not the folder of a %s: it has no %s", folder, k.Name, k.file)
+		return "", fault.Usage("%s is not the directory of a %s: it has no %s", folder, k.Name, k.file)
 	}
 	return folder, nil
 }
@@ -202,7 +202,7 @@ func (cat *Catalog) FindJob(run, what string) (string, error) {
 	if folder, err = cat.registered(run); err != nil || folder != "" {
 		return folder, err
 	}
-	return "", fault.Usage("%q is neither a %s folder nor the id of a %s in %s (paretopress jobs list shows them)", run, what, what, cat.RunsDir())
+	return "", fault.Usage("%q is neither a %s directory nor the id of a %s in %s (paretopress jobs list shows them)", run, what, what, cat.RunsDir())
 }
 
 // runAt returns the folder of a job that path is or refers to.

@@ -28,10 +28,10 @@ func TestDryRunAhead(t *testing.T) {
 		cost["bank_bytes"].(float64) < 1e6 || cost["seconds"].(map[string]any)["levels"].(float64) <= 0 {
 		t.Errorf("says %v", o)
 	}
-	if r := call(t, env, args...); r.code != 0 || !strings.Contains(r.out, "\n# ahead   7.") || !strings.Contains(r.out, " to download; then the first file after about ") {
+	if r := call(t, env, args...); r.code != 0 || !strings.Contains(r.out, "\n# ahead   7.") || !strings.Contains(r.out, " to download; then expect the initial file after about ") {
 		t.Errorf("code %d, %s%s", r.code, r.out, r.err)
 	}
-	if r := call(t, env, "run", "--dry-run", "--model", "hf:o/small", "--size", "Q4_K_M"); r.code != 0 || !strings.Contains(r.err, "as a file in Q4_K_M has") || gotWeights(s) {
+	if r := call(t, env, "run", "--dry-run", "--model", "hf:o/small", "--size", "Q4_K_M"); r.code != 0 || !strings.Contains(r.err, "the size of this model with the Q4_K_M preset") || gotWeights(s) {
 		t.Errorf("code %d, %s%s", r.code, r.out, r.err)
 	}
 	for _, flag := range []string{"--size", "--memory"} {
@@ -51,7 +51,7 @@ func TestRunUnfit(t *testing.T) {
 	t.Cleanup(func() { debug.SetMemoryLimit(before) })
 	s, _, env := hubEnv(t)
 	r := call(t, env, "run", "--model", "hf:o/small", "--size", "2MB", "--max-memory", "300MB")
-	if lines := strings.Split(strings.TrimSpace(r.err), "\n"); r.code != exitFailed || len(lines) != 2 || !strings.HasPrefix(lines[0], "ahead   7.") || !strings.Contains(lines[1], "may take 300.00 MB (--max-memory)") {
+	if lines := strings.Split(strings.TrimSpace(r.err), "\n"); r.code != exitFailed || len(lines) != 2 || !strings.HasPrefix(lines[0], "ahead   7.") || !strings.Contains(lines[1], "is limited to 300.00 MB (--max-memory)") {
 		t.Errorf("code %d, %s", r.code, r.err)
 	}
 	if gotWeights(s) {

@@ -78,7 +78,7 @@ func TestChecked(t *testing.T) {
 		"--prompts: ":                  {"check", run, "--prompts", filepath.Join(dir, "none")},
 		"after --prompts":              {"check", run, prompts},
 		"none.gguf":                    {"check", "none.gguf", "--teacher", original},
-		"neither a run folder":         {"check", "none"},
+		"neither a run directory":         {"check", "none"},
 		"beside a run":                 {"report", theirs},
 	} {
 		has(call(t, env, args...), exitUsage, want)

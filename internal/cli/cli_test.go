@@ -121,7 +121,7 @@ func TestBadCalls(t *testing.T) {
 		{[]string{"front"}, 2, "front"},
 		{[]string{"report"}, 2, "folders of runs"},
 		{[]string{"report", "a", "b"}, 2, "--out"},
-		{[]string{"jobs", "show", "x"}, 2, "neither a run folder nor the id"},
+		{[]string{"jobs", "show", "x"}, 2, "neither a run directory nor the id"},
 		{[]string{"jobs", "extend", "x"}, 2, "--tokens"},
 		{[]string{"worker"}, 1, "no server"},
 		{[]string{"worker", "--workers", "0"}, 2, "--workers"},
@@ -479,7 +479,7 @@ func TestServerErrors(t *testing.T) {
 		want string
 	}{
 		"UpdateWorkflowExecution": {status.Error(codes.Unimplemented, "unknown method UpdateWorkflowExecution for service temporal.api.workflowservice.v1.WorkflowService"),
-			"the Temporal server 1.16.2 at ADDRESS is too old for this: it does not know UpdateWorkflowExecution"},
+			"the Temporal server 1.16.2 at ADDRESS is too old for this: it does not support UpdateWorkflowExecution"},
 		"DescribeNamespace": {serviceerror.NewNamespaceNotFound("models").(serviceerror.ServiceError).Status().Err(),
 			"the Temporal server at ADDRESS has no namespace models: name another one with --namespace, or create it with: temporal operator namespace create --address ADDRESS --namespace models"},
 	} {

@@ -52,7 +52,7 @@ func TestPublishConverted(t *testing.T) {
 	out := filepath.Join(dir, "out")
 	command := []string{"publish", modeltest.ConvertedFamilies()["qwen3_5_moe"].Folder(t), "--out", out, "--sizes", "600kB", "--types", "q8_0,q4_0",
 		"--text", write("text", modeltest.Prose(1024)), "--seq-len", "64", "--calibration-tokens", "256", "--context", "64"}
-	require.Contains(t, call(t, env, append(command, "--mmproj", projector("llama", 64))...).err, "no mmproj file")
+	require.Contains(t, call(t, env, append(command, "--mmproj", projector("llama", 64))...).err, "not an mmproj file")
 	require.Contains(t, call(t, env, append(command, "--mmproj", projector("clip", 128))...).err, "hidden size 128")
 	r := call(t, env, append(command, "--mmproj", projector("clip", 64))...)
 	require.Equal(t, exitOK, r.code, r.err)
@@ -75,7 +75,7 @@ func TestEvalReroutes(t *testing.T) {
 	args := []string{"eval", "--model", modeltest.ConvertedFamilies()["gemma4_moe"].Folder(t), "--config", config, "--text", text, "--seq-len", "128"}
 	share, _ := object(t, env, args...)["rerouted"].(float64)
 	require.True(t, share > 0 && share < 0.5, share)
-	require.Contains(t, call(t, env, args...).out, "a block chooses other experts for")
+	require.Contains(t, call(t, env, args...).out, "a layer selects different experts for")
 }
 
 // TestConvertedSizes checks what a run of two sizes says of a model for pictures that has no chat
@@ -89,7 +89,7 @@ func TestConvertedSizes(t *testing.T) {
 		"--text", text, "--seq-len", "32", "--quick", "--out", filepath.Join(dir, "run"))
 	require.Equal(t, exitOK, r.code, r.err)
 	require.Contains(t, r.err, "--mmproj")
-	require.Contains(t, r.err, "gets no chat template")
+	require.Contains(t, r.err, "will have no chat template")
 	modelfiles, _ := filepath.Glob(filepath.Join(dir, "run", "*.Modelfile"))
 	require.Len(t, modelfiles, 2)
 }

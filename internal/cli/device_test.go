@@ -52,17 +52,17 @@ func TestSpeed(t *testing.T) {
 		t.Errorf("%.0f tokens/s at KL %v, with --speed 150 %.0f at %v", slow, near, fast, far)
 	}
 	if r := call(t, env, append(job, "--speed", "150", "--out", filepath.Join(dir, "run"), "--resume")...); r.code != exitOK ||
-		!strings.Contains(r.out, " t/s by the forecast (the original 41.4") || !strings.Contains(r.out, "cost    without --speed") {
+		!strings.Contains(r.out, " t/s estimated (the original 41.4") || !strings.Contains(r.out, "cost    without --speed") {
 		t.Errorf("the same job again: exit code %d, %s%s", r.code, r.out, r.err)
 	}
 	for want, args := range map[string][]string{
 		"the fastest configuration generates 349.3 tokens per second on this device, regardless of quality; it has 4.50 bits per weight, mostly in q4_0": append(job, "--speed", "400"),
-		"--speed is for GGUF files":    {"run", "--space", "sparsity", "--speed", "5"},
-		"--speed needs --method":       {"run", "--method", "nsga2", "--speed", "5"},
-		"is no file, and none of here": {"run", "--device", "phone"},
-		"any has no speed":             {"run", "--device", "any", "--speed", "5"},
-		"want a number of cores":       {"run", "--device", "avx2:x"},
-		"bench --types --json prints":  {"run", "--device", text},
+		"--speed is for GGUF files":         {"run", "--space", "sparsity", "--speed", "5"},
+		"--speed needs --method":            {"run", "--method", "nsga2", "--speed", "5"},
+		"is neither a file nor one of here": {"run", "--device", "phone"},
+		"any has no speed":                  {"run", "--device", "any", "--speed", "5"},
+		"want a number of cores":            {"run", "--device", "avx2:x"},
+		"bench --types --json prints":       {"run", "--device", text},
 	} {
 		if r := call(t, env, args...); r.code != exitUsage || !strings.Contains(r.err, want) {
 			t.Errorf("%v: exit code %d, %s", args, r.code, r.err)
@@ -160,5 +160,5 @@ func TestTimesOfThisMachine(t *testing.T) {
 	here.Device = "a phone"
 	job[slices.Index(job, out)] += "-phone"
 	r = call(t, env, append(job, "--device", here.Line())...)
-	require.Regexp(t, `speed   \S+ t/s by the forecast`, r.out, r.err)
+	require.Regexp(t, `speed   \S+ t/s estimated`, r.out, r.err)
 }

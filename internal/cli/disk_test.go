@@ -72,7 +72,7 @@ func TestDiskIsFreed(t *testing.T) {
 	if err := os.Remove(filepath.Join(folder, "front.json")); err != nil { // as if it had been killed
 		t.Fatal(err)
 	}
-	if r := call(t, env, "jobs", "resume", id); r.code != 0 || !strings.Contains(r.out, "goes on to a better one") {
+	if r := call(t, env, "jobs", "resume", id); r.code != 0 || !strings.Contains(r.out, "tries to improve it") {
 		t.Errorf("a quick run that was killed: exit code %d: %s%s", r.code, r.err, r.out)
 	}
 	if r := call(t, env, "bank", "ls"); r.code != 0 || strings.Contains(r.out, "1 unfinished") {

@@ -56,7 +56,7 @@ func TestFinetuneContract(t *testing.T) {
 	if r := call(t, env, append(args, "--out", folder, "--seed", "5")...); r.code != 2 || !strings.Contains(r.err, "another job") {
 		t.Errorf("code %d, %s", r.code, r.err)
 	}
-	if r := call(t, env, "front", folder); r.code != 2 || !strings.Contains(r.err, "not the folder of a run") {
+	if r := call(t, env, "front", folder); r.code != 2 || !strings.Contains(r.err, "not the directory of a run") {
 		t.Errorf("front of a training: code %d, %s", r.code, r.err)
 	}
 }

@@ -18,8 +18,8 @@ import (
 func TestRepeatedFlags(t *testing.T) {
 	for line, want := range map[string]string{
 		"run --target bpw=3 --target bpw=4 --dry-run": `--target is given as "bpw=3" and as "bpw=4"`,
-		"run --time 5 --dry-run":                      "--time: 5 has no unit, want one as in 5m or 5h",
-		"run --time 2hours --dry-run":                 `--time: "2hours" is not a time, want one like 90m, 2h or 1d`,
+		"run --time 5 --dry-run":                      "--time: 5 has no unit; add one, as in 5m or 5h",
+		"run --time 2hours --dry-run":                 `--time: "2hours" is not a duration such as 90m, 2h or 1d`,
 		"run --seed one --dry-run":                    `--seed: "one" is not a whole number`,
 		"run --modle x":                               "paretopress run has no flag --modle; did you mean --model?",
 		"run --dryrun":                                "did you mean --dry-run?",
@@ -28,7 +28,7 @@ func TestRepeatedFlags(t *testing.T) {
 		"--size 90MB":                                 "did you mean paretopress run --size?",
 		"run --bpw four --dry-run":                    `--bpw: "four" is not a number`,
 		"run --budget much":                           `--budget: "much" is not a number of tokens`,
-		"run --time 1d12 --dry-run":                   `"1d12" is not a time`,
+		"run --time 1d12 --dry-run":                   `"1d12" is not a duration`,
 		"run --size q4km --dry-run":                   "llama.cpp has no preset Q4KM; want one like Q4_K_M",
 		"run --size 90 --dry-run":                     "--size: 90 has no unit, want one as in 90MB or 90GB",
 		"run --size 1.5,2 --dry-run":                  "--size: 1.5 has no unit",
@@ -36,7 +36,7 @@ func TestRepeatedFlags(t *testing.T) {
 		"run --memory 8 --dry-run":                    "--memory: 8 has no unit, want one as in 8MB or 8GB",
 		"run --max-memory 8 --dry-run":                "8 has no unit",
 		"run --bpw 4,25 --dry-run":                    "--bpw: 4,25 has a decimal comma, want a point as in 4.25",
-		"run --size 0,9MB --dry-run":                  "in a fraction write a point",
+		"run --size 0,9MB --dry-run":                  "write fractions with a decimal point",
 		"run --size 1MB --seed 1 --size=2MB":          `--size is given as "1MB" and as "2MB"`,
 		"--data a run --data b":                       `--data is given as "a" and as "b"`,
 		"finetune --density 1% --density 2%":          `--density is given`,

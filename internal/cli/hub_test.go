@@ -102,7 +102,7 @@ func TestHubRefusals(t *testing.T) {
 		{[]string{"eval", "--model", "hf:o/small@", "--text", text}, 2, "hf:o/small@"},
 		{[]string{"run", "--model", "hf:o/small/x.bin", "--text", text}, 2, "x.bin"},
 		{[]string{"model", "info", "hf:o/none"}, 1, "no such repository"},
-		{[]string{"model", "info", "o/none"}, 1, "no file or folder o/none here"},
+		{[]string{"model", "info", "o/none"}, 1, "no file or directory o/none here"},
 		{[]string{"model", "tokens", "hf:o/small@v9", "--text", text}, 1, "no revision v9"},
 		{[]string{"eval", "--model", "hf:o/small/x.gguf", "--text", text}, 1, "no file x.gguf"},
 		{[]string{"run", "--model", "hf:o/none", "--text", text}, 1, "o/none"},
@@ -125,11 +125,11 @@ func TestAbsentModel(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string][]string{
-		"models/tinny":     {"no file or folder models/tinny here; models has tiny", "from the hub: models/tinny: ", "no such repository"},
-		"modles/tiny":      {"no file or folder modles/tiny here, nor a folder modles", "no such repository"},
-		"models/tiny.gguf": {"no file or folder models/tiny.gguf here; models has tiny"},
-		"o/small/x.gguf":   {"no file or folder o/small/x.gguf here", "a model of the hub would be hf:o/small/x.gguf"},
-		"gpt2":             {"no file or folder gpt2 here; a model of the hub would be hf:gpt2"},
+		"models/tinny":     {"no file or directory models/tinny here; models has tiny", "Hub also failed: models/tinny: ", "no such repository"},
+		"modles/tiny":      {"no file or directory modles/tiny here, nor a directory modles", "no such repository"},
+		"models/tiny.gguf": {"no file or directory models/tiny.gguf here; models has tiny"},
+		"o/small/x.gguf":   {"no file or directory o/small/x.gguf here", "for a model on the Hugging Face Hub, write hf:o/small/x.gguf"},
+		"gpt2":             {"no file or directory gpt2 here; for a model on the Hugging Face Hub, write hf:gpt2"},
 	} {
 		for _, args := range [][]string{{"model", "info", name}, {"run", "--model", name, "--text", text}} {
 			r := call(t, env, args...)

@@ -46,13 +46,13 @@ func TestJobFileLikeFlags(t *testing.T) {
 	}
 	for file, want := range map[string]string{
 		"seq-len: long\n":                        `job.yaml:1: seq-len: "long" is not a whole number`,
-		"model: m\ntime: soon\n":                 `job.yaml:2: time: "soon" is not a time such as 2h`,
+		"model: m\ntime: soon\n":                 `job.yaml:2: time: "soon" is not a duration such as 2h`,
 		"budget: lots\n":                         `budget: "lots" is not a number of tokens`,
-		"seq-len: 64\nseq_len: 128\n":            "job.yaml:2: seq-len is given on line 1 already",
+		"seq-len: 64\nseq_len: 128\n":            "job.yaml:2: seq-len is already set on line 1",
 		"model: {a: b}\n":                        "model: want a value, or a list",
 		"modle: m\n":                             `there is no setting "modle" (line 1)`,
 		many.String():                            `"key0" (line 1), "key1" (line 2), "key2" (line 3) and 29997 more`,
-		"model.layers.0.mlp.down_proj: q4_K\n":   "a file of levels",
+		"model.layers.0.mlp.down_proj: q4_K\n":   "a configuration of levels",
 		"Once upon a time there was a compiler.": "is not a job",
 		"":                                       "is empty",
 		"```\nseq-len: long\n```":                "job.yaml:2: ",

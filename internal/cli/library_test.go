@@ -171,7 +171,7 @@ func TestLibraryWaitsForCommand(t *testing.T) {
 	}
 	res, err := paretopress.Compress(t.Context(), job, paretopress.Options{
 		Data:     env["PARETOPRESS_DATA"],
-		Logger:   slog.New(slog.NewTextHandler(cue{"waiting for its end", release}, nil)),
+		Logger:   slog.New(slog.NewTextHandler(cue{"waiting for it to finish", release}, nil)),
 		Progress: func(p paretopress.Progress) { assert.Equal(t, workflows.ActivityWriteFiles, p.Step) },
 	})
 	assert.Error(t, held.Err(), "the call has not waited")

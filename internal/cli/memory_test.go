@@ -121,8 +121,8 @@ func TestMaxMemory(t *testing.T) {
 // TestMaxMemoryRefused checks what is said of memories that cannot be.
 func TestMaxMemoryRefused(t *testing.T) {
 	for want, args := range map[string][]string{
-		"the least that this program works with is 256.00 MB": {"--max-memory", "10MB"},
-		"this machine has": {"--max-memory", "900TB"},
+		"paretopress needs at least 256.00 MB":                           {"--max-memory", "10MB"},
+		"this machine has":                                               {"--max-memory", "900TB"},
 		"--cache-memory: 400.00 MB are more than the 300.00 MB of --max": {"--max-memory", "300MB", "--cache-memory", "400MB"},
 	} {
 		r := call(t, dataEnv(t), append([]string{"eval"}, args...)...)

@@ -46,11 +46,11 @@ func TestRunForMLX(t *testing.T) {
 	require.Contains(t, must(0, "report", out, point["path"].(string)), "again")
 
 	job := []string{"run", "--deployable", "mlx", "--text", text, "--dry-run"}
-	require.Contains(t, must(0, append(job, folders[0], "--size", "36kB")...), "quantized already")
+	require.Contains(t, must(0, append(job, folders[0], "--size", "36kB")...), "already quantized")
 	require.Contains(t, must(2, append(job, source, "--size", "12kB")...), "out of reach")
 	require.Contains(t, must(2, append(job, source, "--size", "7bit")...), "MLX has no preset 7bit")
 	require.Contains(t, must(2, append(job, source, "--size", "4bit", "--types", "q4_0")...), "MLX has no type")
-	require.Contains(t, must(0, "run", source, "--deployable", "mlx", "--memory", "200kB", "--context", "64", "--text", text, "--quick"), "holds up to 64 tokens")
+	require.Contains(t, must(0, "run", source, "--deployable", "mlx", "--memory", "200kB", "--context", "64", "--text", text, "--quick"), "is valid for up to 64 tokens")
 }
 
 func TestRunMixtureForMLX(t *testing.T) {
@@ -82,7 +82,7 @@ func TestPublishForMLX(t *testing.T) {
 	do(2, "--upload", "me/name")
 
 	do(2, "--license", "apache-2.0")
-	require.Contains(t, call(t, env, "publish", "--stale", out).err, "folders for MLX")
+	require.Contains(t, call(t, env, "publish", "--stale", out).err, "holds MLX models")
 
 	// Nothing is uploaded of a folder that was changed, and one that lacks a file is made again.
 	config := filepath.Join(r.Folders[1].Path, "config.json")

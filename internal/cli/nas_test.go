@@ -37,7 +37,7 @@ func TestNAS(t *testing.T) {
 	}
 	r := call(t, env, args...)
 	for _, want := range []string{"subnet  ", "rounded ", "task    accuracy ", filepath.Join(out, "search", "report.html"), "export " + out + "/quantized best"} {
-		if r.code != 0 || !strings.Contains(r.err, "done before") || !strings.Contains(r.out, want) {
+		if r.code != 0 || !strings.Contains(r.err, "already finished") || !strings.Contains(r.out, want) {
 			t.Errorf("again: code %d, no %q in %s%s", r.code, want, r.err, r.out)
 		}
 	}
@@ -55,7 +55,7 @@ func TestNAS(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(page), `"dense_name":"subnetwork"`)
 	last, whole := call(t, env, "front", filepath.Join(out, "quantized"), "--json"), call(t, env, "front", out, "--json")
-	if whole.code != 0 || !strings.Contains(whole.err, "the step quantized") || whole.out != last.out {
+	if whole.code != 0 || !strings.Contains(whole.err, ", step quantized") || whole.out != last.out {
 		t.Errorf("the front of the whole search: code %d, %s%s", whole.code, whole.err, whole.out)
 	}
 	o = object(t, env, "eval", "--model", filepath.Join(out, "tuned"), "--teacher", filepath.Join(out, "sorted"), "--text", text, "--seq-len", "64", "--max-seqs", "8")
@@ -131,7 +131,7 @@ func TestNASDryRun(t *testing.T) {
 		t.Errorf("%v", steps)
 	}
 	r := call(t, env, args...)
-	for _, want := range []string{"# search builtin-nas-", "\nsteps: 3\n", "# first       search over", "1000 tokens of candidates", "# takes "} {
+	for _, want := range []string{"# search builtin-nas-", "\nsteps: 3\n", "# first       search over", "1000 tokens to evaluate candidates", "# takes "} {
 		if r.code != 0 || !strings.Contains(r.out, want) {
 			t.Errorf("%q is not in %s%s", want, r.out, r.err)
 		}

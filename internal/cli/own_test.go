@@ -92,7 +92,7 @@ func TestOwnParts(t *testing.T) {
 	for _, more := range [][]string{nil, {"--store", t.TempDir()}} {
 		got := call(t, env, append(append(job, line, "--detach", "--seed", "1"), more...)...)
 		require.Equal(t, 2, got.code)
-		require.Contains(t, got.err, "runs no commands on the workers")
+		require.Contains(t, got.err, "cannot run commands on the workers")
 	}
 
 	c, err := client.DialContext(t.Context(), client.Options{HostPort: server.Address(), Namespace: devserver.DefaultNamespace})

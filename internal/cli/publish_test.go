@@ -178,7 +178,7 @@ func TestPublishStaysPrivate(t *testing.T) {
 	require.Equal(t, "theirs", server.Files("me/typo")["LICENSE"])
 	require.NotContains(t, server.Files("me/typo"), "THIRD_PARTY_NOTICES.md")
 	server.Commit("me/open", map[string]string{".gitattributes": ""})
-	require.Contains(t, publish("--upload", "me/open").err, "this collection was private so far")
+	require.Contains(t, publish("--upload", "me/open").err, "this collection has been private so far")
 	require.Contains(t, publish("--upload", "me/open", "--public").err, "/me/open is public")
 }
 
@@ -209,13 +209,13 @@ func TestPublishBadCalls(t *testing.T) {
 	}{
 		{"--sizes Q4_K_X", server.Token, exitUsage, "--sizes: \"Q4_K_X\" is neither"},
 		{"--pattern model.gguf", server.Token, exitUsage, "--pattern: \"model.gguf\" has no {size}"},
-		{"--pattern ../{size}.gguf", server.Token, exitUsage, "has a path in it"},
+		{"--pattern ../{size}.gguf", server.Token, exitUsage, "contains a path"},
 		{"--split 1kB", server.Token, exitUsage, "--split"},
 		{"--context many", server.Token, exitUsage, "--context"},
 		{"--text nowhere.txt --upload me/x", server.Token, exitUsage, "--text"},
 		{"--private", server.Token, exitUsage, "--upload"},
 		{"--public --private --upload me/x", server.Token, exitUsage, "contradict"},
-		{"--license Apache --upload me/x", server.Token, exitUsage, "--license: the hub has no name for \"Apache\""},
+		{"--license Apache --upload me/x", server.Token, exitUsage, "--license: the Hub does not know the license \"Apache\""},
 		{"--license gemma --upload me/x", server.Token, exitUsage, "\"license\" must be one of [mit]"},
 		{"--license-link terms --upload me/x", server.Token, exitUsage, "--license-link"},
 		{"--license-file nowhere --upload me/x", server.Token, exitUsage, "--license-file"},

@@ -40,10 +40,10 @@ func TestOutNamesTheFile(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(mine, []byte("GGUF of mine"), 0o644))
 	for want, args := range map[string][]string{
-		"may be yours":           append(slices.Clone(run), mine),
-		"the model that the run": {"run", "--model", out, "--size", "28kB", "--text", builtinText(t, 2000), "--seq-len", "32", "--out", out},
-		"this job writes none":   {"run", "--space", "drop", "--target", "drop=0.25", "--out", out},
-		"--resume: no run in":    {"run", "--resume", "--out", filepath.Join(dir, "other.gguf")},
+		"may be yours":                append(slices.Clone(run), mine),
+		"the run's input model":       {"run", "--model", out, "--size", "28kB", "--text", builtinText(t, 2000), "--seq-len", "32", "--out", out},
+		"this job does not write one": {"run", "--space", "drop", "--target", "drop=0.25", "--out", out},
+		"--resume: no run in":         {"run", "--resume", "--out", filepath.Join(dir, "other.gguf")},
 	} {
 		r := call(t, env, args...)
 		require.Equal(t, exitUsage, r.code, r.err)
@@ -61,7 +61,7 @@ func TestOutNamesTheFile(t *testing.T) {
 	elsewhere := filepath.Join(dir, "elsewhere")
 	require.Equal(t, elsewhere, filepath.Dir(object(t, env, append(slices.Clone(run), elsewhere)...)["file"].(string)), "a quick run is copied")
 	r = call(t, env, append(tinyQuick(t), "28kB", "--out", out, "--json")...)
-	require.Contains(t, r.err, "replaces "+out+"; the file that is there now stays in "+o["folder"].(string))
+	require.Contains(t, r.err, "replaces "+out+"; the current file remains available in "+o["folder"].(string))
 	require.Contains(t, r.out, fmt.Sprintf(`"file_bytes": %d`, len(read(out))))
 }
 

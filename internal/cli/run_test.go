@@ -129,7 +129,7 @@ func TestLargestMix(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = ck.Close() }()
-	for size, want := range map[string]string{"30kB": "", "1GB": "fits", fmt.Sprint(ck.FileBytes() - 1000): "the largest mix of --types takes"} {
+	for size, want := range map[string]string{"30kB": "", "1GB": "fits", fmt.Sprint(ck.FileBytes() - 1000): "the largest configuration that --types allows takes"} {
 		job := jobs.Run{Model: dir, Text: "x", Space: jobs.SpaceQuant, Deployable: jobs.DeployableGGUF, Target: "size=" + size}
 		job.SetDefaults()
 		searched, _, err := space.Of(ck, job)
@@ -164,7 +164,7 @@ func TestNothingToCompress(t *testing.T) {
 	if gotWeights(h) {
 		t.Error("the weights were downloaded")
 	}
-	if r := call(t, env, "run", "--memory", "8GB"); r.code != exitUsage || !strings.Contains(r.err, "of memory as it is") {
+	if r := call(t, env, "run", "--memory", "8GB"); r.code != exitUsage || !strings.Contains(r.err, "of memory with an f16 KV cache") {
 		t.Errorf("--memory: exit code %d: %s", r.code, r.err)
 	}
 }
@@ -173,7 +173,7 @@ func TestNothingToCompress(t *testing.T) {
 // builtin model's own presets have too.
 func TestSizeOfPreset(t *testing.T) {
 	r := call(t, dataEnv(t), "run", "--dry-run", "--size", "q4_k_m")
-	if r.code != exitOK || !strings.Contains(r.err, "2.21MB, as a file in Q4_K_M has") || !strings.Contains(r.out, "size=2.21MB") {
+	if r.code != exitOK || !strings.Contains(r.err, "2.21MB, the size of this model with the Q4_K_M preset") || !strings.Contains(r.out, "size=2.21MB") {
 		t.Errorf("%d: %s%s", r.code, r.out, r.err)
 	}
 	if r := call(t, dataEnv(t), "run", "--size", "4.5", "GB"); r.code != 2 || !strings.Contains(r.err, "4.5GB") {

@@ -43,7 +43,7 @@ func TestModelOfTheNextNight(t *testing.T) {
 	commit := s.Commit("o/small", files)
 	s.Requests()
 	r := call(t, env, inOut...)
-	if r.code != exitChanged || !strings.Contains(r.err, "hf:o/small@"+commit+" has other weights than ") || gotWeights(s) {
+	if r.code != exitChanged || !strings.Contains(r.err, "hf:o/small@"+commit+" differ from those of ") || gotWeights(s) {
 		t.Errorf("--out with other weights: exit code %d: %s", r.code, r.err)
 	}
 	planned, second := object(t, env, with(nightly, "--dry-run")...), object(t, env, nightly...)

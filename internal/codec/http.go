@@ -20,7 +20,7 @@ func (k *Keys) Handler(origins ...string) http.Handler {
 		w.Header().Set("Vary", "Origin")
 		if origin := r.Header.Get("Origin"); origin != "" {
 			if !slices.Contains(origins, origin) {
-				http.Error(w, "codec: this server is not for the pages of "+origin, http.StatusForbidden)
+				http.Error(w, "codec: this server does not accept requests from the origin "+origin, http.StatusForbidden)
 				return
 			}
 			w.Header().Set("Access-Control-Allow-Origin", origin)

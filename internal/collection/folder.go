@@ -40,7 +40,7 @@ type Collection struct {
 func Open(folder string) (*Collection, error) {
 	c := &Collection{Folder: folder, Manifest: Manifest{Version: version}}
 	if info, err := os.Stat(folder); err == nil && !info.IsDir() {
-		return nil, fmt.Errorf("%s is a file: give a folder", folder)
+		return nil, fmt.Errorf("%s is a file: give a directory", folder)
 	}
 	entries, err := hidden.ReadDir(folder)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -61,7 +61,7 @@ func Open(folder string) (*Collection, error) {
 	}
 	for _, e := range entries {
 		if !slices.Contains(own, e.Name()) {
-			return nil, fmt.Errorf("%s has %s, which publish did not write: move it away, or take a new folder", folder, e.Name())
+			return nil, fmt.Errorf("%s has %s, which publish did not write: move it away, or choose a new directory", folder, e.Name())
 		}
 	}
 	for _, p := range c.parts() {

@@ -98,7 +98,7 @@ func TestOnlyWhatIsMissingIsAdded(t *testing.T) {
 	step("again", "", false, "Q2_K")
 	step("another size", "Q6_K", true, "Q6_K")
 	r.Base.Commit, r.Pattern, r.Split = strings.Repeat("b", 40), "{size}.gguf", 20_000
-	names := step("another recipe", "Q6_K Q2_K", true, "Q6_K")
+	names := step("different settings", "Q6_K Q2_K", true, "Q6_K")
 	part := slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(name, "Q2_K-00002-of-") })
 	if part < 0 || slices.Contains(names, "n-imatrix.gguf") {
 		t.Fatalf("files %v", names)
@@ -158,13 +158,13 @@ func TestOpenLeavesOthersFilesAlone(t *testing.T) {
 	}
 	more := func(s string) string { return s + "mine\n" }
 	for want, change := range map[string]func(string) error{
-		"has notes.txt":              edit("notes.txt", more),
-		"is not the file":            edit("n-Q2_K.gguf", more),
-		"n-Q2_K.gguf is not":         edit("n-Q2_K.gguf", func(s string) string { return s[:len(s)-5] + "mine\n" }),
-		"README.md was edited":       edit(ReadmeFile, func(s string) string { return strings.Replace(s, "# n GGUF", "# mine", 1) }),
-		"that publish does not give": edit(ManifestFile, func(s string) string { return strings.Replace(s, `"n-Q2_K.gguf"`, `"../n-Q2_K.gguf"`, 1) }),
-		"has README.md":              func(folder string) error { return os.Remove(filepath.Join(folder, ManifestFile)) },
-		"":                           edit(".gitattributes", more),
+		"has notes.txt":             edit("notes.txt", more),
+		"is not the file":           edit("n-Q2_K.gguf", more),
+		"n-Q2_K.gguf is not":        edit("n-Q2_K.gguf", func(s string) string { return s[:len(s)-5] + "mine\n" }),
+		"README.md was edited":      edit(ReadmeFile, func(s string) string { return strings.Replace(s, "# n GGUF", "# mine", 1) }),
+		"that publish does not use": edit(ManifestFile, func(s string) string { return strings.Replace(s, `"n-Q2_K.gguf"`, `"../n-Q2_K.gguf"`, 1) }),
+		"has README.md":             func(folder string) error { return os.Remove(filepath.Join(folder, ManifestFile)) },
+		"":                          edit(".gitattributes", more),
 	} {
 		folder := t.TempDir()
 		_, _, err := fill(folder, source, testRecipe, 0, "Q2_K")

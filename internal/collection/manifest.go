@@ -164,7 +164,7 @@ func ReadManifest(folder string) (m Manifest, err error) {
 	// These names are removed and uploaded, and the folder may be a download.
 	if m.Pattern.Check() != nil || slices.ContainsFunc(m.Files, func(f File) bool { return len(f.Parts) == 0 }) ||
 		slices.ContainsFunc(slices.Concat(m.Loose, m.Names(), m.Sizes()), func(name string) bool { return !plainName.MatchString(name) }) {
-		return m, fmt.Errorf("%s has names that publish does not give: take another folder", path)
+		return m, fmt.Errorf("%s lists file names that publish does not use: choose another directory", path)
 	}
 	return m, nil
 }
@@ -244,11 +244,11 @@ func (m Manifest) Conflict(ref string, settings map[string]string) error {
 		return nil
 	}
 	if withoutRevision(ref) != withoutRevision(m.Base.Ref) {
-		return fmt.Errorf("--out: the folder holds a collection of %s: take another folder, or replace it with --force", m.Base.Ref)
+		return fmt.Errorf("--out: the directory holds a collection of %s: choose another directory, or replace it with --force", m.Base.Ref)
 	}
 	for _, name := range union(slices.Sorted(maps.Keys(settings)), slices.Sorted(maps.Keys(m.Settings))) {
 		if was, now := m.Settings[name], settings[name]; was != now {
-			return fmt.Errorf("--%s: the collection was made with %s, not %s: give the same, or make all sizes again with --force",
+			return fmt.Errorf("--%s: the collection was made with %s, not %s: use the same value, or rebuild all sizes with --force",
 				name, cmp.Or(was, "the default"), cmp.Or(now, "the default"))
 		}
 	}

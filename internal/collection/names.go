@@ -55,9 +55,9 @@ func (p Pattern) Check() error {
 	var problem error
 	switch {
 	case !strings.Contains(string(p), "{size}"):
-		problem = errors.New("has no {size}, so all files would have one name")
+		problem = errors.New("has no {size}, so all files would have the same name")
 	case strings.ContainsAny(name, `/\`):
-		problem = errors.New("has a path in it, and --out names the folder")
+		problem = errors.New("contains a path, but the directory is set by --out")
 	case strings.ContainsAny(name, "{}"):
 		problem = errors.New("has braces other than {model} and {size}")
 	case !strings.HasSuffix(name, ".gguf"):

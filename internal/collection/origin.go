@@ -71,7 +71,7 @@ func (m Manifest) Mislabelled() (sizes []string) {
 // The copy has another digest, so an upload sends all of it. progress is as in [Collection.Add].
 func (c *Collection) Relabel(f File, progress func(done, total int64) error) error {
 	if f.Recipe != c.digest() {
-		return errors.New("it was made by another recipe")
+		return errors.New("it was made with different settings")
 	}
 	// A new digest must not vouch for a file that was damaged.
 	if at := slices.IndexFunc(f.Parts, func(p Part) bool { return !c.intact(p) }); at >= 0 {

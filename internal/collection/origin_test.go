@@ -41,7 +41,7 @@ func TestAnotherLicenceKeepsTheFiles(t *testing.T) {
 	c, readme := change("gemma")
 	require.Equal(t, []string{"Q2_K"}, c.Mislabelled())
 	require.Contains(t, readme, "license: gemma\n")
-	require.Contains(t, readme, "The keys inside Q2_K name an earlier licence")
+	require.Contains(t, readme, "The metadata of Q2_K names an earlier license")
 	c, _ = change("MIT License")
 	require.Empty(t, c.Mislabelled())
 	c, _ = change("mit")

@@ -22,7 +22,7 @@ func ParseProjector(data []byte) (*Projector, error) {
 		return nil, err
 	}
 	if g.Metadata.String("general.architecture") != "clip" || len(g.Tensors) == 0 {
-		return nil, errors.New("it is no mmproj file, such as convert_hf_to_gguf.py --mmproj writes")
+		return nil, errors.New("it is not an mmproj file; create one with convert_hf_to_gguf.py --mmproj")
 	}
 	width, _ := g.Int("clip.audio.projection_dim", 0) // a malformed key is as good as none
 	width, _ = g.Int("clip.vision.projection_dim", width)

@@ -54,7 +54,7 @@ func (p *page) introduction() {
 		base = fmt.Sprintf("[%s](https://huggingface.co/%[1]s)", repo)
 	}
 	p.block("# %s GGUF", p.Base.Name)
-	p.block("%s, quantized for llama.cpp, Ollama and LM Studio by paretopress. The original's licence applies.", base)
+	p.block("%s, quantized for llama.cpp, Ollama and LM Studio by paretopress. The original's license applies.", base)
 	if _, ok := export.HubLicenses(p.Origin.License); !ok && !p.Origin.LicenseOnHub { // the front matter has lost its spelling
 		p.block("It is given as %s.", quoted(p.Origin.License))
 	}
@@ -63,8 +63,10 @@ func (p *page) introduction() {
 		if slices.Contains(p.Sizes(), "Q4_K_M") { // the one that readers know best
 			preset = "Q4_K_M"
 		}
-		p.block("**A file named %s has the size of llama.cpp's preset %[1]s, but its own mix of types.** The same goes for every preset name here: "+
-			"each matrix got its type by how much it matters to this model's predictions. All types are llama.cpp's own ([which ones](#types-inside)).", preset)
+		p.block("**A file named %s has the size of llama.cpp's preset %[1]s, "+
+			"but its own combination of quantization types.** The same goes for every preset name here: "+
+			"each matrix's type was chosen by how much the matrix affects this model's predictions. "+
+			"All types are llama.cpp's own ([which ones](#types-inside)).", preset)
 	}
 	for i, f := range p.Files[1:] {
 		if before := p.Files[i]; f.KL == before.KL && maps.Equal(f.Types, before.Types) {
@@ -74,8 +76,8 @@ func (p *page) introduction() {
 }
 
 func (p *page) advice() {
-	p.block("## Which one to take")
-	p.line("| your memory | take this one | it needs |\n|---|---|---:|")
+	p.block("## Which file to choose")
+	p.line("| your memory | recommended file | memory needed |\n|---|---|---:|")
 	all := p.Advice()
 	for len(all) > 0 {
 		a := all[0]
@@ -89,13 +91,14 @@ func (p *page) advice() {
 			p.line("| %s GB | none fits | %s or more |", either(amounts), decimal(p.Files[0].Bytes+p.Context.Bytes))
 		}
 	}
-	p.block("\nThat is the file plus %s for a context of %s tokens in llama.cpp (cache in f16, and buffers). "+
-		"Of the files that fit, the table names the smallest that measures as good as the original, or else the closest.", decimal(p.Context.Bytes), grouped(int64(p.Context.Tokens)))
+	p.block("\nThe memory needed is the file size plus %s for a context of %s tokens in llama.cpp (f16 KV cache "+
+		"and buffers). Of the files that fit, the table names the smallest that measures as good as the "+
+		"original, or else the one closest to the original.", decimal(p.Context.Bytes), grouped(int64(p.Context.Tokens)))
 }
 
 func (p *page) sizes() {
 	p.block("## All sizes")
-	p.line("| file | size | bits per weight | KL | same top token | in words |\n|---|---:|---:|---:|---:|---|")
+	p.line("| file | size | bits per weight | KL | same top token | quality |\n|---|---:|---:|---:|---:|---|")
 	for _, f := range p.Files {
 		size := decimal(f.Bytes)
 		if len(f.Parts) > 1 {
@@ -106,8 +109,9 @@ func (p *page) sizes() {
 	p.block("\n*KL* is the Kullback-Leibler divergence from the original's predictions to the file's, in nats per token, with its standard error: 0 means no difference. " +
 		"*Same top token* is how often both find the same next token most likely. Both are measured on held-out text, and neither is a score on tasks.")
 	if slices.ContainsFunc(p.Files, func(f File) bool { return f.Folded }) {
-		p.block("Some large channels are scaled down in the norms and up in the matrices that read them, which keeps llama.cpp's kernels precise. " +
-			"LoRA adapters that were made for the original do not fit these files.")
+		p.block("Some large channels are scaled down in the norms and up in the matrices that read them, " +
+			"which keeps llama.cpp's kernels precise. LoRA adapters that were made for the original do not " +
+			"work with these files.")
 	}
 	if p.hasPicture() {
 		p.block("![KL divergence against file size](%s)", PictureFile)
@@ -119,7 +123,7 @@ func (p *page) answers() {
 	if len(checked) == 0 {
 		return
 	}
-	p.block("## How they answer")
+	p.block("## Answers compared with the original")
 	for _, f := range checked {
 		p.line("- **%s**: %s", f.Size, strings.NewReplacer("\n", " ", "<", `\<`).Replace(f.Answers))
 	}
@@ -149,7 +153,8 @@ func (p *page) commands() {
 	p.block("## Run it")
 	p.block("```sh\n# llama.cpp\n%s %s\n# Ollama\n%s\n# LM Studio\n%s\n%s\n```", server, p.Context.Flags, ollama, studio, planned.StudioLoad())
 	if sees {
-		p.block("For pictures the model needs [%s](%[1]s), with any size, and %s more memory. That file was added as it is, and not measured.", projector.Name, decimal(projector.Bytes))
+		p.block("For image input, every size needs the vision encoder [%s](%[1]s) and %s more memory. "+
+			"That file is included unchanged and was not measured.", projector.Name, decimal(projector.Bytes))
 	}
 	if ollama == created {
 		p.block("Ollama needs this as `Modelfile` beside the model:")
@@ -164,7 +169,8 @@ func (p *page) commands() {
 		}
 		f = p.Files[at]
 	}
-	p.block("Of a size in parts, download all into one folder and give llama.cpp the first. For Ollama and `lms import`, join them first:")
+	p.block("If a model is split into parts, download all of them into one directory and give llama.cpp the " +
+		"first part. For Ollama and `lms import`, merge the parts first:")
 	p.block("```sh\nllama-gguf-split --merge %s %s\n```", f.Parts[0].Name, p.Pattern.File(p.Base.Name, f.Size))
 }
 
@@ -221,7 +227,7 @@ func (p *page) method() {
 	if most := grouped(slices.MaxFunc(p.Files, byTokens).Tokens); most != tokens {
 		tokens += " to " + most
 	}
-	calibration, heldOut := "the text that comes with paretopress", "the same text that were held out"
+	calibration, heldOut := "the text that comes with paretopress", "a held-out part of the same text"
 	if text := p.Settings["text"]; text != "" {
 		calibration = quoted(text)
 	}
@@ -229,18 +235,18 @@ func (p *page) method() {
 		heldOut = quoted(text)
 	}
 	if file := p.Settings["imatrix"]; file != "" {
-		calibration = "the importance file " + quoted(file) + ", with types chosen on " + calibration
+		calibration = "the importance matrix " + quoted(file) + ", with types chosen on " + calibration
 	}
 	p.line("- Calibrated on %s. Measured on %s tokens of %s, in windows of %d; on another kind of text the numbers will differ.", calibration, tokens, heldOut, p.Files[0].Window)
 	for _, e := range p.Extras {
 		if e.Importance {
-			p.line("- [%s](%[1]s) is not a model but an importance file, for `llama-quantize --imatrix`.", e.Name)
+			p.line("- [%s](%[1]s) is not a model but an importance matrix, for `llama-quantize --imatrix`.", e.Name)
 		}
 	}
 	if sizes := p.Mislabelled(); len(sizes) > 0 {
-		p.line("- The keys inside %s name an earlier licence or base model. This page has the corrected ones.", strings.Join(sizes, ", "))
+		p.line("- The metadata of %s names an earlier license or base model. This page has the corrected ones.", strings.Join(sizes, ", "))
 	}
-	p.line("- [%s](%[1]s) has the numbers of this page, for programs.", ManifestFile)
+	p.line("- [%s](%[1]s) contains the figures on this page in machine-readable form.", ManifestFile)
 	p.line("\n```sh")
 	var searches []string
 	for _, f := range p.Files {
@@ -271,7 +277,7 @@ func (p *page) command(ref, search string) string {
 }
 
 func (p *page) digests() {
-	p.block("## Digests")
+	p.block("## Checksums")
 	p.line("| file | bytes | SHA-256 |\n|---|---:|---|")
 	for _, part := range p.parts() {
 		p.line("| [%s](%[1]s) | %s | `%s` |", part.Name, grouped(part.Bytes), part.SHA256)

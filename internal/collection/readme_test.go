@@ -38,7 +38,7 @@ func checkPage(t *testing.T, m Manifest, parts ...string) {
 func TestReadme(t *testing.T) {
 	checkPage(t, largeModel(),
 		"---\nbase_model: o/n\nbase_model_relation: quantized\nlicense: apache-2.0\n", "- gguf\n    - chat\n---\n", "!transformers",
-		"named Q4_K_M has the size of llama.cpp's preset Q4_K_M, but its own mix of types",
+		"named Q4_K_M has the size of llama.cpp's preset Q4_K_M, but its own combination of quantization types",
 		"| 8 GB | none fits | 8.50 GB or more |", // the file alone would
 		"| 12 GB | **[Q3_K_M](n-Q3_K_M.gguf)** | 10.50 GB |", "| 16 GB | **[Q4_K_M]",
 		"| 24 GB | **[Q6_K]", // Q8_0 fits too, and is no better
@@ -46,7 +46,7 @@ func TestReadme(t *testing.T) {
 		"| [Q4_K_M](n-Q4_K_M.gguf) | 11.00 GB | 5.50 | 0.0120 ± 0.0012 | 98.8 % | "+objective.Closeness(0.012)+" |",
 		"](sizes.png)", "lms load --context-length 8192", "8192 tokens from the file `params`", "llama-server -hf me/n-GGUF:Q3_K_M -c 8192", "ollama run hf.co/me/n-GGUF:Q3_K_M", "lms get https://huggingface.co/me/n-GGUF@Q3_K_M",
 		"| Q2_K | `q6_K` 70 %, `q4_K` 30 %, `q8_0` \\<1 % |", "paretopress publish hf:o/n@aaaa", "| 7,000,000,000 | `digest-Q2_K` |",
-		"!How they answer", "!gguf-split", "!same weights")
+		"!Answers compared with the original", "!gguf-split", "!same weights")
 
 	m := largeModel()
 	m.Files[4].KL = m.Files[3].KL

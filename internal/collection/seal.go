@@ -35,7 +35,8 @@ func (c *Collection) ownText() ([]byte, error) {
 	data = bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n")) // as editors on Windows leave it
 	at := seal.FindIndex(data)
 	if at == nil || !bytes.Equal(bytes.TrimSpace(sealed(data[:at[0]])), bytes.TrimSpace(data[:at[1]])) {
-		return nil, fmt.Errorf("%s was edited where publish writes: move it away, and put your text below the last line of the new one", c.path(ReadmeFile))
+		return nil, fmt.Errorf("the generated part of %s was edited: move the file away, publish again, "+
+			"and put your text below the last line of the new file", c.path(ReadmeFile))
 	}
 	return data[at[1]:], nil
 }

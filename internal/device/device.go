@@ -143,26 +143,26 @@ func (t *Table) complete() {
 // check returns an error for times that no device has.
 func (t Table) check() error {
 	if _, ok := t.Types[Dense]; !ok {
-		return errors.New("it has no time of type " + Dense)
+		return errors.New("it has no timing for type " + Dense)
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.Types)) {
 		if r := t.Types[name]; !(min(r.Decode, r.Prefill) > 0 && max(r.Decode, r.Prefill) < 1e6) || strings.ContainsAny(name, ",=") {
-			return fmt.Errorf("type %q takes %v and %v picoseconds a weight", name, r.Decode, r.Prefill)
+			return fmt.Errorf("type %q takes %v and %v picoseconds per weight", name, r.Decode, r.Prefill)
 		}
 	}
 	if r := t.Block; !(min(r.Decode, r.Prefill) >= 0 && max(r.Decode, r.Prefill) < 1e10) {
-		return fmt.Errorf("a block takes %v and %v nanoseconds", r.Decode, r.Prefill)
+		return fmt.Errorf("a layer takes %v and %v nanoseconds", r.Decode, r.Prefill)
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.Cache)) {
 		if ps := t.Cache[name]; !(ps > 0 && ps < 1e6) || strings.ContainsAny(name, ",=") {
-			return fmt.Errorf("a cache of type %q takes %v picoseconds a number", name, ps)
+			return fmt.Errorf("a KV cache of type %q takes %v picoseconds per value", name, ps)
 		}
 	}
 	switch {
 	case t.CPU == nil && t.CardBytes == 0:
 		return nil
 	case t.CPU == nil || t.CardBytes <= 0 || t.CPU.CPU != nil:
-		return errors.New("a card needs both its memory, card_bytes, and the table of the processor, cpu")
+		return errors.New("a GPU needs both card_bytes (its memory) and cpu (the timings of the CPU)")
 	}
 	return t.CPU.check()
 }

@@ -41,12 +41,12 @@ func TestForms(t *testing.T) {
 
 func TestBadTables(t *testing.T) {
 	for line, want := range map[string]string{
-		"block=1/1":              "no time of type f16",
+		"block=1/1":              "no timing for type f16",
 		"block=1/1,f16=2":        "is not TYPE=",
 		"block=1/1,f16=0/1":      "picoseconds",
 		"block=1/1,f16=NaN/1":    "picoseconds",
-		"block=-1/1,f16=1/1":     "a block takes",
-		"block=Inf/1,f16=1/1":    "a block takes",
+		"block=-1/1,f16=1/1":     "a layer takes",
+		"block=Inf/1,f16=1/1":    "a layer takes",
 		"block=1/1,f16=1/1,,q=1": "is not TYPE=",
 	} {
 		if _, err := ParseLine(line); err == nil || !strings.Contains(err.Error(), want) {

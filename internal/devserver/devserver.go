@@ -68,14 +68,14 @@ type Server struct {
 // process serves the folder. If a port is in use the error names its address and flag.
 func Start(o Options) (_ *Server, err error) {
 	if o.DataDir == "" {
-		return nil, errors.New("devserver: no data folder given")
+		return nil, errors.New("devserver: no data directory given")
 	}
 	if o.DataDir, err = filepath.Abs(o.DataDir); err != nil {
 		return nil, fmt.Errorf("devserver: %w", err)
 	}
 	o.IP, o.Namespace, o.Retention = cmp.Or(o.IP, loopback), cmp.Or(o.Namespace, DefaultNamespace), cmp.Or(o.Retention, DefaultRetention)
 	if net.ParseIP(o.IP) == nil {
-		return nil, fmt.Errorf("devserver: --ip: %q is no IP address", o.IP)
+		return nil, fmt.Errorf("devserver: --ip: %q is not an IP address", o.IP)
 	}
 	s := &Server{}
 	if s.lease, err = lease.Acquire(o.DataDir); err != nil {
@@ -185,7 +185,7 @@ func (s *Server) startUI(o Options, p ports) error {
 		}
 		select {
 		case e := <-ended:
-			return fmt.Errorf("devserver: the UI ended at its start: %w", e)
+			return fmt.Errorf("devserver: the UI failed to start: %w", e)
 		case <-time.After(10 * time.Millisecond):
 		}
 		if time.Now().After(deadline) {

@@ -175,7 +175,7 @@ func TestPortInUse(t *testing.T) {
 // name.
 func TestUnusableFolder(t *testing.T) {
 	_, err := devserver.Start(devserver.Options{})
-	require.ErrorContains(t, err, "no data folder")
+	require.ErrorContains(t, err, "no data directory")
 
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, nil, 0o644))

@@ -34,14 +34,14 @@ func TestOldWorker(t *testing.T) {
 	in := input("alone")
 	in.Tuning.Attempts = 1
 	err := r.start(in).Get(r.ctx, nil)
-	require.EqualError(t, workflows.Cause(err), "Prepare: worker 7@old is of an older version, which does not know this step; update it")
+	require.EqualError(t, workflows.Cause(err), "Prepare: worker 7@old runs an older version that does not support this step; update it")
 
 	in = input("helped")
 	in.Tuning.Attempts = 10
 	run := r.start(in)
 	r.await("refused", func() bool {
 		p := r.status("helped").Pending
-		return len(p) == 1 && p[0].Failure == "worker 7@old is of an older version, which does not know this step; update it"
+		return len(p) == 1 && p[0].Failure == "worker 7@old runs an older version that does not support this step; update it"
 	})
 	defer r.work(acts)()
 	require.NoError(t, run.Get(r.ctx, nil))

@@ -59,10 +59,10 @@ func (f *fetch) downloadAll(ctx context.Context, commit string, names []string) 
 		}
 	}
 	if err := os.MkdirAll(f.repoPath("blobs"), 0o755); err != nil {
-		return fmt.Errorf("%w (HF_HUB_CACHE names another folder)", err)
+		return fmt.Errorf("%w (set HF_HUB_CACHE to use another directory)", err)
 	}
 	if free, ok := f.free(f.repoPath("blobs")); ok && need > free {
-		return fmt.Errorf("needs %s in %s, which has %s free (HF_HUB_CACHE names another folder)", size(need), f.cache, size(free))
+		return fmt.Errorf("needs %s in %s, which has %s free (set HF_HUB_CACHE to use another directory)", size(need), f.cache, size(free))
 	}
 	for _, b := range todo {
 		if !b.whole() {
@@ -120,7 +120,7 @@ func (f *fetch) describe(ctx context.Context, commit, file string) (blob, error)
 		resp.Body.Close()
 		h := resp.Header
 		if got := h.Get("X-Repo-Commit"); got != "" && got != commit {
-			return false, permanentf("%s gives %s of commit %s for commit %s", f.host, file, got, commit)
+			return false, permanentf("%s returned %s from commit %s instead of commit %s", f.host, file, got, commit)
 		}
 		b.etag, b.size = h.Get("X-Linked-Etag"), resp.ContentLength
 		if b.etag == "" {
@@ -132,7 +132,7 @@ func (f *fetch) describe(ctx context.Context, commit, file string) (blob, error)
 		}
 		b.etag = strings.Trim(strings.TrimPrefix(b.etag, "W/"), `"`)
 		if !safeTag.MatchString(b.etag) || b.size < 0 {
-			return false, permanentf("%s does not answer like a hub: no ETag and length of %s", f.host, file)
+			return false, permanentf("%s sent an invalid Hub response: no ETag and length of %s", f.host, file)
 		}
 		return false, nil
 	})
@@ -232,7 +232,7 @@ func (f *fetch) downloadPart(ctx context.Context, commit string, b blob, p *part
 			return false, err
 		}
 		if resp.StatusCode == http.StatusPartialContent {
-			return false, temporaryError{error: fmt.Errorf("%s sends other bytes than requested", f.host)}
+			return false, temporaryError{error: fmt.Errorf("%s sent a different byte range than requested", f.host)}
 		}
 	}
 	far := p.maxSize // a server that restarts at 0 each time makes no progress

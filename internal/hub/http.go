@@ -46,7 +46,7 @@ func redirect(next *http.Request, via []*http.Request) error {
 		return http.ErrUseLastResponse
 	}
 	if len(via) >= 10 {
-		return errors.New("the hub redirects in circles")
+		return errors.New("too many redirects from the Hub")
 	}
 	if next.URL.Host != first.URL.Host || next.URL.Scheme != first.URL.Scheme {
 		next.Header.Del("Authorization")

@@ -121,12 +121,12 @@ func (f *fetch) list(ctx context.Context, tries int) (listing, error) {
 		}
 		l = listing{}
 		if err := json.Unmarshal(body, &l); err != nil || len(body) > maxList || !commitHash.MatchString(l.Commit) {
-			return false, permanentf("%s does not answer like a hub: no commit and list of files", at)
+			return false, permanentf("%s sent an invalid Hub response: no commit and list of files", at)
 		}
 		return false, nil
 	})
 	if err == nil && f.ref.Pinned() && l.Commit != f.ref.Revision {
-		err = permanentf("%s gives commit %s for commit %s", f.host, l.Commit, f.ref.Revision)
+		err = permanentf("%s returned commit %s instead of commit %s", f.host, l.Commit, f.ref.Revision)
 	}
 	return l, err
 }

@@ -40,7 +40,8 @@ func IsRef(s string) bool { return strings.HasPrefix(s, prefix) }
 // error matches [ErrPermanent].
 func Parse(s string) (Ref, error) {
 	bad := func(format string, args ...any) (Ref, error) {
-		return Ref{}, permanentf("hub: %q: %s; a model of the hub is hf:owner/name, hf:owner/name@revision or hf:owner/name/file.gguf",
+		return Ref{}, permanentf("hub: %q: %s; name a model on the Hub as hf:owner/name, "+
+			"hf:owner/name@revision or hf:owner/name/file.gguf",
 			s, fmt.Sprintf(format, args...))
 	}
 	rest, ok := strings.CutPrefix(s, prefix)
@@ -67,7 +68,7 @@ func Parse(s string) (Ref, error) {
 	}
 	for _, part := range append(names, r.Name) {
 		if len(part) > maxPartLength || !repoPart.MatchString(part) || strings.Contains(part, "--") || strings.Contains(part, "..") || strings.HasSuffix(part, ".git") {
-			return bad("%q is not a name that the hub allows", part)
+			return bad("%q is not a name that the Hub allows", part)
 		}
 	}
 	for part := range strings.SplitSeq(r.Revision, "/") {

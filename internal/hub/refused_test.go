@@ -84,7 +84,7 @@ func TestRefused(t *testing.T) {
 		{name: "no shard", prepare: func(s *hubtest.Server) {
 			s.Commit("o/n", map[string]string{"config.json": "{}", "model.safetensors.index.json": `{"weight_map":{"a":"x.safetensors"}}`})
 		}, permanent: true, want: []string{"no file x.safetensors"}},
-		{name: "no hub", prepare: func(s *hubtest.Server) { s.SetHook(answer(200)) }, permanent: true, want: []string{"does not answer like a hub"}},
+		{name: "no hub", prepare: func(s *hubtest.Server) { s.SetHook(answer(200)) }, permanent: true, want: []string{"sent an invalid Hub response"}},
 		{name: "a hub without tags", prepare: func(s *hubtest.Server) {
 			s.SetHook(func(w http.ResponseWriter, r *http.Request) bool { return r.Method == "HEAD" })
 		}, permanent: true, want: []string{"no ETag", "config.json"}},
@@ -115,7 +115,7 @@ func TestRefused(t *testing.T) {
 				http.Redirect(w, r, r.URL.Path, http.StatusFound)
 				return true
 			})
-		}, want: []string{"circles"}},
+		}, want: []string{"too many redirects"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w, _ := newTestHub(t, "HF_TOKEN", tt.token)

@@ -71,7 +71,7 @@ func (d *Destination) open(ctx context.Context, visibility string) (err error) {
 	case d.env.offline:
 		return permanentf("HF_HUB_OFFLINE is set: unset it to upload")
 	case d.env.token == "":
-		return permanentf("there is no token: set HF_TOKEN to one that may write, from %s/settings/tokens", d.env.endpoint)
+		return permanentf("there is no token: set HF_TOKEN to a token with write access, from %s/settings/tokens", d.env.endpoint)
 	}
 	u := d.begin(nil)
 	var refused error
@@ -90,7 +90,7 @@ func (d *Destination) open(ctx context.Context, visibility string) (err error) {
 	}
 	d.URL, d.Private = d.env.endpoint+"/"+d.ref.Repo(), l.Private
 	if visibility != "" && visibility != d.Visibility() {
-		return permanentError{fmt.Errorf("the repository is %s, %w: make it %s at %s/settings, or take another name", d.Visibility(), ErrVisibility, visibility, d.URL)}
+		return permanentError{fmt.Errorf("the repository is %s, %w: make it %s at %s/settings, or choose another name", d.Visibility(), ErrVisibility, visibility, d.URL)}
 	}
 	d.Files = l.names()
 	// The first request of an upload changes nothing, but needs the right to write.

@@ -97,7 +97,7 @@ func (u upload) preupload(ctx context.Context, files []*localFile) error {
 		for _, f := range some {
 			at := slices.IndexFunc(answer.Files, func(v verdict) bool { return v.Path == f.Name && (v.Mode == "lfs" || v.Mode == "regular") })
 			if at < 0 {
-				return permanentf("%s does not answer like a hub: it does not say how to upload %s", u.host, f.Name)
+				return permanentf("%s sent an invalid Hub response: it does not say how to upload %s", u.host, f.Name)
 			}
 			v := answer.Files[at]
 			if v.Ignore {
@@ -133,7 +133,7 @@ func (u upload) commit(ctx context.Context, files []*localFile, summary string) 
 	// If only the answer was lost, the second commit sets the same files to the same content.
 	err := u.call(ctx, u.branchURL("commit"), linesType, &answer, lines...)
 	if err == nil && !commitHash.MatchString(answer.Commit) {
-		err = permanentf("%s does not answer like a hub: it names no commit", u.host)
+		err = permanentf("%s sent an invalid Hub response: it names no commit", u.host)
 	}
 	return answer.Commit, err
 }
@@ -172,7 +172,7 @@ func (u upload) post(ctx context.Context, at, mediaType string, authorize bool, 
 	}
 	_, data, err := u.exchange(req)
 	if err == nil && answer != nil && json.Unmarshal(data, answer) != nil {
-		return permanentf("%s does not answer like a hub: %s gives no JSON", u.host, req.URL.Path)
+		return permanentf("%s sent an invalid Hub response: %s gives no JSON", u.host, req.URL.Path)
 	}
 	return err
 }
@@ -180,7 +180,7 @@ func (u upload) post(ctx context.Context, at, mediaType string, authorize bool, 
 // badAddress is the error for an address from the hub that cannot be parsed. It does not repeat the
 // address, which is signed.
 func (u upload) badAddress() error {
-	return permanentf("%s does not answer like a hub: it gives an address that is not a URL", u.host)
+	return permanentf("%s sent an invalid Hub response: it gives an address that is not a URL", u.host)
 }
 
 // exchange sends a request and returns the header and the body of a response that is a success.

@@ -76,7 +76,7 @@ func (u upload) batch(ctx context.Context, f *localFile) (*transfer, error) {
 		return nil, err
 	}
 	if len(answer.Objects) != 1 || answer.Objects[0].ID != f.SHA256 {
-		return nil, permanentf("%s does not answer like a hub: it does not say where the file is to go", u.host)
+		return nil, permanentf("%s sent an invalid Hub response: it does not say where the file is to go", u.host)
 	}
 	object := answer.Objects[0]
 	if object.Error != nil {
@@ -89,7 +89,7 @@ func (u upload) batch(ctx context.Context, f *localFile) (*transfer, error) {
 	action.Href = u.throughEndpoint(action.Href)
 	t, ok := newTransfer(action, f.size)
 	if !ok {
-		return nil, permanentf("%s does not answer like a hub: its parts do not add up to %d bytes", u.host, f.size)
+		return nil, permanentf("%s sent an invalid Hub response: its parts do not add up to %d bytes", u.host, f.size)
 	}
 	if verify := object.Actions["verify"]; verify != nil {
 		t.verify = u.throughEndpoint(verify.Href)

@@ -49,11 +49,11 @@ func (ln *Launcher) FindJournal(ctx context.Context, id string) (string, error) 
 	if ln.Store = cmp.Or(ln.Store, j.Run.Store); ln.Store == "" {
 		switch {
 		case errors.Is(unreached, errNoAnswer):
-			return "", fmt.Errorf("%s is not a run of this machine, and %w", id, unreached)
+			return "", fmt.Errorf("%s is not a run on this machine, and %w", id, unreached)
 		case j.Run.Tuning.Key != "" && j.Run.Folder == "":
 			return "", fmt.Errorf("job %s is %w, whose id is %s", id, errOtherKey, j.Run.Tuning.Key)
 		case !j.Started.IsZero() && ln.Elsewhere():
-			return "", fmt.Errorf("%s has no folder in a store, or none yet: see paretopress jobs show %[1]s%s", id, ln.ServerFlags())
+			return "", fmt.Errorf("%s has no directory in a store, or none yet: see paretopress jobs show %[1]s%s", id, ln.ServerFlags())
 		}
 		return "", nil
 	}
@@ -65,7 +65,7 @@ func (ln *Launcher) FindJournal(ctx context.Context, id string) (string, error) 
 	case !errors.Is(err, errNotStored):
 		return journal, err
 	case errors.Is(unreached, errNoAnswer): // which may know it as a schedule
-		return "", fmt.Errorf("%s is not a run of this machine or of the store, and %w", id, unreached)
+		return "", fmt.Errorf("%s is not a run on this machine or in the store, and %w", id, unreached)
 	case j.Started.IsZero():
 		return "", nil
 	}

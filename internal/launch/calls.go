@@ -28,7 +28,7 @@ func explainCalls(address string) grpc.DialOption {
 		case st.Code() == codes.DeadlineExceeded:
 			return status.Errorf(st.Code(), "the Temporal server at %s does not answer %s: %s", address, path.Base(method), st.Message())
 		case st.Code() == codes.Unimplemented && strings.HasPrefix(st.Message(), "unknown "): // and not merely turned off
-			return status.Errorf(st.Code(), "the Temporal server%s at %s is too old for this: it does not know %s", version.Load(), address, path.Base(method))
+			return status.Errorf(st.Code(), "the Temporal server%s at %s is too old for this: it does not support %s", version.Load(), address, path.Base(method))
 		}
 		return err
 	})

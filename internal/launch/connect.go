@@ -146,12 +146,12 @@ func (ln *Launcher) Connect(ctx context.Context) (*Backend, error) {
 	}
 	info, ok := lease.Lookup(ln.Catalog.Data)
 	if !ok {
-		return nil, fmt.Errorf("%w on data folder %s: start one with paretopress server, or name one with --address", ErrNoServer, ln.Catalog.Data)
+		return nil, fmt.Errorf("%w on data directory %s: start one with paretopress server, or name one with --address", ErrNoServer, ln.Catalog.Data)
 	}
 	if keys, err := ln.Keys(); err != nil {
 		return nil, err
 	} else if err := keys.Fits(info.Keys); err != nil {
-		return nil, fault.Usage("process %d serves data folder %s, and %w", info.PID, ln.Catalog.Data, err)
+		return nil, fault.Usage("process %d serves data directory %s, and %w", info.PID, ln.Catalog.Data, err)
 	}
 	// TLS settings and API keys in the environment are not meant for our own server.
 	b, err := ln.dial(ctx, client.Options{HostPort: info.Address, Namespace: cmp.Or(ln.Namespace, devserver.DefaultNamespace)}, info.UI)
@@ -161,9 +161,9 @@ func (ln *Launcher) Connect(ctx context.Context) (*Backend, error) {
 	case errors.Is(err, errNoNamespace):
 		return nil, err
 	case ctx.Err() == nil && (!ok || now != info): // it has just ended
-		return nil, fmt.Errorf("%w on data folder %s any more", ErrNoServer, ln.Catalog.Data)
+		return nil, fmt.Errorf("%w on data directory %s any more", ErrNoServer, ln.Catalog.Data)
 	case ctx.Err() == nil:
-		return nil, fmt.Errorf("process %d, which serves data folder %s, does not answer; is it suspended? %w", info.PID, ln.Catalog.Data, err)
+		return nil, fmt.Errorf("process %d, which serves data directory %s, does not answer; is it suspended? %w", info.PID, ln.Catalog.Data, err)
 	}
 	return b, err
 }
@@ -222,7 +222,8 @@ func (ln *Launcher) dial(ctx context.Context, o client.Options, ui string) (*Bac
 		}
 		by := ""
 		if file := ln.temporalFile(); file != "" && ui == "" && ln.Address == "" && ln.Getenv("TEMPORAL_ADDRESS") == "" {
-			by = fmt.Sprintf(", which %s names (without that file, as with TEMPORAL_CONFIG_FILE=%s, the program brings its own)", file, os.DevNull)
+			by = fmt.Sprintf(", which is configured in %s (to ignore that file and use the built-in server, "+
+				"set TEMPORAL_CONFIG_FILE=%s)", file, os.DevNull)
 		}
 		if why := handshakes.why(o, err); why == hangsUp {
 			return nil, fmt.Errorf("the Temporal server at %s%s cannot be used: %w", o.HostPort, by, errHangsUp)
@@ -230,7 +231,7 @@ func (ln *Launcher) dial(ctx context.Context, o client.Options, ui string) (*Bac
 			return nil, fmt.Errorf("the Temporal server at %s%s cannot be used: %s", o.HostPort, by, why)
 		}
 		if ln.recalled {
-			by = fmt.Sprintf(", where the job runs (--address %s goes on with it on this machine alone)", NoServer)
+			by = fmt.Sprintf(", where the job runs (--address %s continues it on this machine alone)", NoServer)
 		}
 		return nil, fmt.Errorf("%w at %s%s: %w", errNoAnswer, o.HostPort, by, err)
 	}
@@ -256,7 +257,7 @@ func (ln *Launcher) serve(ctx context.Context, o devserver.Options, slots int) (
 	o.DataDir = ln.Catalog.Data
 	o.Namespace = cmp.Or(ln.Namespace, devserver.DefaultNamespace)
 	if err := durable.CheckSpace(ln.Catalog.Data, firstRoom); err != nil {
-		return nil, fmt.Errorf("no room for the server's database, choose another disk with --data: %w", err)
+		return nil, fmt.Errorf("not enough disk space for the server's database; choose another disk with --data: %w", err)
 	}
 	keys, err := ln.Keys()
 	if err != nil {
@@ -344,7 +345,8 @@ func (ln *Launcher) startWorker(b *Backend, w *evalworker.Worker) error {
 func (ln *Launcher) attributes(ctx context.Context, b *Backend) bool {
 	err := workflows.RegisterAttributes(ctx, b.Client, b.Namespace)
 	if err != nil && ctx.Err() == nil {
-		ln.Say("note    the job runs without search attributes, which docs/reference/temporal.md lists for the namespace's owner: %s", ui.OneLine(err))
+		ln.Say("note    the job runs without search attributes (the namespace's owner can add them; "+
+			"see docs/reference/temporal.md): %s", ui.OneLine(err))
 	}
 	return err == nil
 }

@@ -137,7 +137,7 @@ func (ln *Launcher) tend(ctx context.Context, b *Backend) {
 		d.silent = time.Time{}
 	}
 	if cause := b.unreadable.cause(); cause != nil && d.once("unreadable") {
-		ln.Log.Warn(fmt.Sprintf("%v; it is left to others", errCannotWork(cause)))
+		ln.Log.Warn(fmt.Sprintf("%v; the job is left to other workers", errCannotWork(cause)))
 	}
 	if err == nil && b.workers != nil && time.Since(d.listed) >= min(listEvery, cmp.Or(d.TakeOver, listEvery)) {
 		d.listed = time.Now()
@@ -166,12 +166,12 @@ func (ln *Launcher) tendJobs(ctx context.Context, b *Backend) {
 		switch key := j.Run.Tuning.Key; {
 		case key != "" && !slices.Contains(keys.Reads(), key):
 			if d.once(j.ID) {
-				ln.Log.Warn("this machine lacks the key of a job and leaves it alone", "job", j.ID, "key", key)
+				ln.Log.Warn("skipping a job because this machine lacks its encryption key", "job", j.ID, "key", key)
 			}
 		case d.ComputeOnly || d.TakeOver <= 0 || ln.Remote == nil:
 		case b.leftFor(ctx, &j) >= d.TakeOver && payload.Hosted(j.Run.Folder): // not by its id, which an earlier run may have had
 			if _, err := ln.takeOver(ctx, b, j); err == nil {
-				ln.Log.Info("the machine with the folder of a job is gone; the job goes on from the store", "job", j.ID)
+				ln.Log.Info("the machine with a job's run directory is gone; the job continues from the store", "job", j.ID)
 			} else if !errors.Is(err, store.ErrNotFound) && d.once(j.ID) { // not found: it has another store
 				ln.Log.Warn("a job whose machine is gone cannot be taken over", "job", j.ID, "error", ui.OneLine(err))
 			}
@@ -238,7 +238,8 @@ func (ln *Launcher) RunWorker(ctx context.Context, slots int, wait bool) error {
 	if err := ln.startWorkers(b, slots); err != nil {
 		return err
 	}
-	ln.Say("%d evaluations at once on %d threads for jobs %s of the server at %s; Ctrl-C stops them, and other workers take over", slots, ln.Resolver.ThreadCount(), ln.whichJobs(), b.Address)
+	ln.Say("running up to %d evaluations at once on %d threads for jobs %s on the server at %s; "+
+		"Ctrl-C stops them, and other workers take over", slots, ln.Resolver.ThreadCount(), ln.whichJobs(), b.Address)
 	for ctx.Err() == nil {
 		ln.tend(ctx, b)
 		pause(ctx)

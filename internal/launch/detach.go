@@ -34,7 +34,8 @@ func (ln *Launcher) stayingServer(ctx context.Context) (*Backend, error) {
 	} else if !errors.Is(err, ErrNoServer) {
 		return nil, err
 	}
-	return nil, fault.Usage("--detach needs a server that stays: start one with paretopress server%s, or name one with --address", ln.Catalog.DataFlag())
+	return nil, fault.Usage("--detach needs a server that keeps running: start one with paretopress server%s, "+
+		"or name one with --address", ln.Catalog.DataFlag())
 }
 
 // detachEarly hands a new job with a store over, and reports whether the job is one. A model of the
@@ -44,7 +45,8 @@ func (ln *Launcher) detachEarly(ctx context.Context, r resolve.RunRequest) (bool
 		return false, err
 	}
 	if r.Out != "" {
-		return false, fault.BadSetting("out", "with --detach and --store the folder of a new run lies in the store; paretopress export brings its file")
+		return false, fault.BadSetting("out", "with --detach and --store, the run directory is kept in the "+
+			"store; fetch the file with paretopress export")
 	}
 	b, err := ln.stayingServer(ctx)
 	if err != nil {
@@ -67,7 +69,8 @@ func (ln *Launcher) detachEarly(ctx context.Context, r resolve.RunRequest) (bool
 		return false, err
 	}
 	if folder, running, err := b.Running(ctx, id); err != nil || running && !payload.Hosted(folder) {
-		return false, cmp.Or(err, fault.Usage("%s is at work in %s; that machine hands it over with: paretopress run --resume --detach --out %[2]s", id, jobs.ShellWord(folder)))
+		return false, cmp.Or(err, fault.Usage("%s is running in %s; to submit it to the workers, "+
+			"run this on that machine: paretopress run --resume --detach --out %[2]s", id, jobs.ShellWord(folder)))
 	}
 	journal, err := w.Link().Submit(ctx, id, "", job, ln.Tuning())
 	if err != nil {
@@ -91,10 +94,10 @@ func (ln *Launcher) startHosted(ctx context.Context, b *Backend, in payload.RunI
 	case err != nil:
 		return err
 	case last.Status == enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING:
-		ln.Say("this job is at work already")
+		ln.Say("this job is already running")
 		return nil
 	case last.Status == enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED && same && h.Began.Before(last.Ended) && (in.Quick || !last.Run.Quick):
-		ln.Say("this job was done before (--seed N searches again)")
+		ln.Say("this job has already finished (use a different --seed to search again)")
 		return nil
 	}
 	_, err = workflows.Start(ctx, b.Client, in)
@@ -122,12 +125,13 @@ func (ln *Launcher) jobForWorkers(ctx context.Context, r resolve.RunRequest) (jo
 
 // noCommands keeps whoever can start a workflow from running programs on the workers.
 func noCommands(job jobs.Run) error {
-	const why = "a job that is handed over runs no commands on the workers"
+	const why = "a submitted job cannot run commands on the workers"
 	switch {
 	case job.SpeedCommand != "":
 		return fault.BadSetting("speed-command", why)
 	case job.BringsCommand():
-		return fault.BadSetting("fitness-command", why+", except by a name that they allow: worker --allow-command 'NAME=COMMAND', then --fitness-command NAME")
+		return fault.BadSetting("fitness-command", why+" unless they allow them by name: "+
+			"start worker --allow-command 'NAME=COMMAND', then use --fitness-command NAME")
 	}
 	return nil
 }
@@ -177,7 +181,7 @@ func (ln *Launcher) hostedInput(ctx context.Context, b *Backend, journal string,
 func (ln *Launcher) printDetached(ctx context.Context, b *Backend, id, folder string, files []jobs.File) error {
 	ln.warnWithoutWorkers(ctx, b, payload.Hosted(folder))
 	if !payload.Hosted(folder) {
-		ln.Say("folder  %s: without --store, the workers need this machine's disk, and the files come there", folder)
+		ln.Say("folder  %s: without --store, the workers need access to this directory and write the files there", folder)
 	}
 	ln.Say("watch   paretopress jobs watch %s%s", id, ln.ServerFlags())
 	for _, f := range files {
@@ -195,7 +199,7 @@ func (ln *Launcher) printDetached(ctx context.Context, b *Backend, id, folder st
 }
 
 // errNotStored means that the store does not have the folder of a run.
-var errNotStored = errors.New("the store has no folder of this run")
+var errNotStored = errors.New("the store has no directory for this run")
 
 // journalOf returns the name of the journal of a job, which the server may not know.
 func (ln *Launcher) journalOf(ctx context.Context, j workflows.Job) (string, error) {

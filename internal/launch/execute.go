@@ -69,7 +69,7 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 		return err
 	}
 	if running && payload.Hosted(folder) && !p.Exists {
-		return fault.Usage("this job was handed to the workers and is at work; follow it with: paretopress jobs watch %s%s", p.ID, ln.ServerFlags())
+		return fault.Usage("this job was submitted to the workers and is still running; follow it with: paretopress jobs watch %s%s", p.ID, ln.ServerFlags())
 	}
 	if (running || folder != "" && catalog.Interrupted(folder)) && folder != p.Folder {
 		if _, err := os.Stat(folder); !errors.Is(err, fs.ErrNotExist) {
@@ -112,14 +112,15 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 	ln.Say("%-7s %s", k.Name, p.ID)
 	ln.Say("folder  %s", p.Folder)
 	if running && b.other.Embedded {
-		ln.Say("note    process %d is at work on this job already; Ctrl-C here interrupts it there too, unlike in paretopress jobs watch", b.other.PID)
+		ln.Say("note    process %d is already running this job, and Ctrl-C here interrupts it there too; "+
+			"to only watch it, use paretopress jobs watch", b.other.PID)
 	}
 	if url := b.RunURL(p.ID); url != "" {
 		ln.Say("watch   %s", url)
 	}
 	if !ln.Elsewhere() {
 		for _, other := range b.others(ctx, p.ID) {
-			ln.Say("also    %s runs on this server, and both take longer; to end it: paretopress jobs cancel %s%s", other, other, ln.Catalog.DataFlag())
+			ln.Say("also    %s is running on this server too, which slows both jobs; to cancel it: paretopress jobs cancel %s%s", other, other, ln.Catalog.DataFlag())
 		}
 	}
 	if !b.Embedded() {
@@ -130,7 +131,7 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 		if !errors.Is(err, ErrEmptied) && !workflows.Lost(err) || renewals == maxRenewals {
 			break
 		}
-		ln.Say("the store was emptied: the job goes on from its folder")
+		ln.Say("the store was emptied: the job continues from its directory")
 		if err = ln.goOn(ctx, b, o, do); err != nil {
 			break
 		}
@@ -220,11 +221,13 @@ func (ln *Launcher) again(quick bool) string {
 // stopped otherwise.
 func (ln *Launcher) leave(b *Backend, k catalog.Kind, p catalog.Location, quick bool) error {
 	if b.stays() && len(ln.Resolver.Commands) > 0 {
-		ln.Say("\nthe job waits, since no other process runs its --fitness-command; go on with: paretopress %s --resume --out %s%s", k.Command, jobs.ShellWord(p.Folder), ln.ServerFlags())
+		ln.Say("\nthe job is waiting, because no other process runs its --fitness-command; resume with: "+
+			"paretopress %s --resume --out %s%s", k.Command, jobs.ShellWord(p.Folder), ln.ServerFlags())
 		return ui.ErrInterrupted
 	}
 	if b.stays() && ln.Remote != nil {
-		ln.Say("\nthe other machines finish what they have begun; a worker that stays takes a run over after some minutes, and this machine goes on with: paretopress %s --resume --out %s%s%s", k.Command, jobs.ShellWord(p.Folder), ln.again(quick), ln.ServerFlags())
+		ln.Say("\nthe other machines finish their current tasks, and a running worker takes over a run after a "+
+			"few minutes; to continue on this machine instead: paretopress %s --resume --out %s%s%s", k.Command, jobs.ShellWord(p.Folder), ln.again(quick), ln.ServerFlags())
 		return ui.ErrInterrupted
 	}
 	if b.stays() {

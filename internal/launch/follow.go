@@ -85,7 +85,7 @@ func (ln *Launcher) Follow(ctx context.Context, b *Backend, id string, again fun
 			}
 			b.replace(next)
 			if b.Embedded() {
-				p.Say("the command that ran the server has ended; this one runs it now, at %s", b.Address)
+				p.Say("the command that ran the server has ended; this command now runs the server, at %s", b.Address)
 			}
 			ended, forget = b.await(ctx, id)
 			silence.since = time.Now()

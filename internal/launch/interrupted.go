@@ -83,7 +83,7 @@ func (ln *Launcher) keepInterrupted(ctx context.Context, b *Backend) error {
 			return fmt.Errorf("%s, which was %s: %w", id, why, err)
 		}
 		if waits {
-			ln.Say("also    %s was killed before its end and waits; go on with: %s", id, ln.ResumeCommand(id))
+			ln.Say("also    %s was killed before it finished; resume it with: %s", id, ln.ResumeCommand(id))
 		}
 	}
 	return nil

@@ -166,12 +166,12 @@ func (b *Backend) LiveRow(ctx context.Context, row *catalog.Row) error {
 		row.State, row.Why = "waiting for a worker", st.Aside
 	case !st.Waiting(time.Now()):
 	case st.Folder == "":
-		row.Why = cmp.Or(row.Why, "a job that comes as an input needs a worker with --store")
+		row.Why = cmp.Or(row.Why, "a job submitted as a workflow input needs a worker with --store")
 	case payload.Hosted(st.Folder) && !slices.ContainsFunc(st.Pending, func(a payload.Pending) bool { return workflows.InPool(a.Activity) }):
 		row.Why = "it needs a worker with its store and without --compute-only" + keyText(j.Run.Tuning.Key)
 	case !slices.ContainsFunc(st.Pending, func(a payload.Pending) bool { return !a.Home }):
 		if row.State = "waiting for the machine with its folder"; st.Prepared != nil && st.Prepared.Journal != "" && row.Elsewhere {
-			row.Why = "a worker takes it over after some minutes, or at once after: paretopress jobs resume " + row.ID
+			row.Why = "a worker will take it over in a few minutes, or immediately if you run: paretopress jobs resume " + row.ID
 		}
 	}
 	switch {

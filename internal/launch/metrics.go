@@ -54,8 +54,8 @@ func (ln *Launcher) serveMetrics(d *Daemon) (stop func(), err error) {
 	}
 	ln.metrics = metrics.New()
 	data := ln.Catalog.Data
-	ln.metrics.Gauge("paretopress_disk_free_bytes", "Room on the disk of the data folder.", func() float64 { return float64(d.health(data).FreeBytes) })
-	ln.metrics.Gauge("paretopress_cache_bytes", "Copies of what is in stores.", func() float64 { return float64(d.health(data).CacheBytes) })
+	ln.metrics.Gauge("paretopress_disk_free_bytes", "Free space on the disk of the data directory.", func() float64 { return float64(d.health(data).FreeBytes) })
+	ln.metrics.Gauge("paretopress_cache_bytes", "Size of the local cache of files from stores.", func() float64 { return float64(d.health(data).CacheBytes) })
 	ln.metrics.Gauge("paretopress_ready", "1 while the server answers and the machine takes tasks.", func() float64 {
 		if d.health(data).Ready {
 			return 1

@@ -69,7 +69,7 @@ func (w watched) Clone() credentials.TransportCredentials {
 }
 
 // hangsUp is what a server also does for a moment while it starts.
-const hangsUp = "it hangs up: it is down, is no Temporal server, or wants TLS, which TEMPORAL_TLS=true turns on"
+const hangsUp = "it closed the connection: it is down, is not a Temporal server, or requires TLS (set TEMPORAL_TLS=true)"
 
 // errHangsUp is the error with that reason.
 var errHangsUp = errors.New(hangsUp)
@@ -91,24 +91,25 @@ func (h *handshakes) why(o client.Options, err error) string {
 	case errors.As(failed, &invalid) && invalid.Reason == x509.Expired:
 		return "its certificate " + validity(invalid.Cert)
 	case errors.As(failed, &unknown):
-		return "its certificate is from an authority that this machine does not know; TEMPORAL_TLS_SERVER_CA_CERT_PATH names the authority's certificate"
+		return "its certificate is from an authority that this machine does not know; " +
+			"set TEMPORAL_TLS_SERVER_CA_CERT_PATH to the authority's certificate"
 	case errors.As(failed, &host):
-		return fmt.Sprintf("its certificate is not for %s; TEMPORAL_TLS_SERVER_NAME gives the name that it is for", host.Host)
+		return fmt.Sprintf("its certificate is not for %s; set TEMPORAL_TLS_SERVER_NAME to the name in the certificate", host.Host)
 	case errors.As(failed, &record):
-		return "it does not speak TLS, which TEMPORAL_TLS=false turns off"
+		return "it does not use TLS; set TEMPORAL_TLS=false"
 	case failed != nil:
 		return ""
 	}
 	switch code := serviceerror.ToStatus(err).Code(); {
 	case code == codes.Unauthenticated || code == codes.PermissionDenied:
 		if o.Credentials == nil {
-			return "it refuses clients without an API key, which TEMPORAL_API_KEY gives"
+			return "it requires an API key; set TEMPORAL_API_KEY"
 		}
 		return "it refuses the API key"
 	case code != codes.Unavailable:
 		return ""
 	case h.asked.Load() && len(o.ConnectionOptions.TLS.Certificates) == 0:
-		return "it wants a client certificate, which TEMPORAL_TLS_CLIENT_CERT_PATH and TEMPORAL_TLS_CLIENT_KEY_PATH name"
+		return "it requires a client certificate; set TEMPORAL_TLS_CLIENT_CERT_PATH and TEMPORAL_TLS_CLIENT_KEY_PATH"
 	case h.asked.Load():
 		return "it refuses the client certificate"
 	case o.ConnectionOptions.TLS == nil && strings.Contains(err.Error(), "server preface"):
@@ -156,7 +157,7 @@ func checkNamespace(ctx context.Context, c client.Client, o client.Options) erro
 		return fmt.Errorf("the Temporal server at %s has %w %s: name another one with --namespace, or create it with: temporal operator namespace create --address %s --namespace %s",
 			o.HostPort, errNoNamespace, o.Namespace, o.HostPort, jobs.ShellWord(o.Namespace))
 	case code == codes.NotFound:
-		return fmt.Errorf("the Temporal server at %s has %w %s; --namespace or TEMPORAL_NAMESPACE names another", o.HostPort, errNoNamespace, o.Namespace)
+		return fmt.Errorf("the Temporal server at %s has %w %s; choose another with --namespace or TEMPORAL_NAMESPACE", o.HostPort, errNoNamespace, o.Namespace)
 	case code == codes.PermissionDenied || code == codes.Unauthenticated:
 		return fmt.Errorf("the Temporal server at %s gives no access to namespace %s: %w", o.HostPort, o.Namespace, err)
 	}

@@ -38,9 +38,9 @@ func (ln *Launcher) finishedOfSchedule(ctx context.Context, b *Backend, schedule
 			return j, err
 		}
 		if j.Status == enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED {
-			ln.Say("the last finished run of schedule %s is %s, of %s", schedule, id, ui.Clock(j.Ended))
+			ln.Say("the last finished run of schedule %s is %s, finished %s", schedule, id, ui.Clock(j.Ended))
 			if later != "" {
-				ln.NoteOfRun("a later one is not done: " + later)
+				ln.NoteOfRun("a later run has not finished: " + later)
 			}
 			return j, nil
 		}

@@ -48,7 +48,7 @@ func (ln *Launcher) OpenStore(ctx context.Context, folder string) error {
 	}
 	if !strings.Contains(ln.Store, "://") { // a typing error, or a drive that is not there
 		if _, err := os.Stat(ln.Store); errors.Is(err, fs.ErrNotExist) {
-			return fault.BadSetting("store", "there is no folder %s; if that is the right one, make it first", ln.Store)
+			return fault.BadSetting("store", "there is no directory %s; if the path is correct, create it first", ln.Store)
 		}
 	}
 	bounded, cancel := context.WithTimeout(ctx, 30*time.Second)
@@ -63,7 +63,7 @@ func (ln *Launcher) OpenStore(ctx context.Context, folder string) error {
 		return fault.BadSetting("store", "%w", err)
 	}
 	if opened.New() {
-		ln.Say("store   %s was empty: machines that are to work together need the same one", opened)
+		ln.Say("store   %s was empty: check that all machines use the same store", opened)
 	}
 	ln.Remote = &remote.Config{Store: opened, Cache: filepath.Join(ln.Catalog.Data, storeCacheDir, opened.ID()), Waits: func(why string) { ln.Say("%s", why) }}
 	if ln.StoreCache != "" {
@@ -186,7 +186,7 @@ func (ln *Launcher) renewStore(ctx context.Context, b *Backend, slots int) error
 	if !ln.emptied(ctx, b) || ln.Remote.Store.Ping(ctx) != nil {
 		return nil
 	}
-	ln.Say("the store was emptied or pruned: the workers start anew")
+	ln.Say("the store was emptied or pruned: the workers are restarting")
 	if err := ln.reopenStore(ctx, b); err != nil {
 		return err
 	}

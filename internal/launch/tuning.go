@@ -19,7 +19,7 @@ func (t Team) check() error {
 	case len(t.Name) > 64:
 		return fault.BadSetting("team", "%d bytes, want at most 64", len(t.Name))
 	case t.Name == "" && t.Weight != 0 && t.Weight != 1:
-		return fault.BadSetting("weight", "it is a team's, and no --team is given")
+		return fault.BadSetting("weight", "it sets a team's share of the workers, so it needs --team")
 	case t.Name != "" && !(t.Weight >= 0.001 && t.Weight <= 1000):
 		return fault.BadSetting("weight", "%v, want 0.001 to 1000", t.Weight)
 	}

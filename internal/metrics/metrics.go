@@ -50,17 +50,18 @@ func New() *Metrics {
 	m := &Metrics{
 		registry: prometheus.NewRegistry(),
 		evaluations: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "paretopress_evaluations_total", Help: "Candidates scored, found scored, or recorded as failed."}, []string{"result"}),
+			Name: "paretopress_evaluations_total", Help: "Candidates that were evaluated, found in the cache, " +
+				"or recorded as failed."}, []string{"result"}),
 		tokens: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "paretopress_tokens_total", Help: "Tokens that candidates were evaluated on."}),
 		levels: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "paretopress_levels_built_total", Help: "Levels of units built into a bank."}),
 		activities: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "paretopress_activities_total", Help: "Steps of jobs that have ended here, by how they ended."}, []string{"activity", "outcome"}),
+			Name: "paretopress_activities_total", Help: "Job steps that ended on this worker, by outcome."}, []string{"activity", "outcome"}),
 		teams: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "paretopress_team_seconds_total", Help: "Time that steps of jobs have taken here, by the team of the job."}, []string{"team"}),
+			Name: "paretopress_team_seconds_total", Help: "Time spent on job steps on this worker, by team."}, []string{"team"}),
 		jobs: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "paretopress_jobs_total", Help: "Jobs whose end this worker has decided, by how they ended."}, []string{"outcome"}),
+			Name: "paretopress_jobs_total", Help: "Jobs that ended on this worker, by outcome."}, []string{"outcome"}),
 		sdk: newSeries(),
 	}
 	for _, result := range []string{"scored", "reused", "failed"} {

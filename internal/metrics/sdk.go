@@ -39,7 +39,7 @@ func metric[M prometheus.Metric](h handler, name string, create func(prometheus.
 	key := name + h.key
 	m, ok := h.series.all[key]
 	if !ok {
-		m = create(prometheus.Opts{Name: name, Help: "Of Temporal's SDK.", ConstLabels: h.labels})
+		m = create(prometheus.Opts{Name: name, Help: "A metric of the Temporal SDK.", ConstLabels: h.labels})
 		h.series.all[key] = m
 	}
 	return m.(M)

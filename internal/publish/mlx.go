@@ -63,7 +63,8 @@ func (p *publication) checkRuntime() error {
 		}
 	}
 	if _, err := hub.ParseRepo(p.Upload + "/name"); p.Upload != "" && (err != nil || strings.Contains(p.Upload, "/")) {
-		return fault.BadSetting("upload", "each size for MLX is a repository with the name of its folder: give the owner alone")
+		return fault.BadSetting("upload", "each MLX model is uploaded to a repository named after its directory: "+
+			"give only the owner")
 	}
 	for given := range strings.SplitSeq(cmp.Or(p.Sizes, DefaultMLXSizes), ",") {
 		size := strings.ToLower(strings.TrimSpace(given))
@@ -261,7 +262,7 @@ func (p *publication) printMLX(r MLXResult) error {
 		}
 	}
 	if p.Upload == "" {
-		p.Printf("hub     nothing was uploaded; --upload OWNER makes each folder a repository\n")
+		p.Printf("hub     nothing was uploaded; --upload OWNER uploads each model to its own repository\n")
 	}
 	p.Printf("start   mlx_lm.server --model %s\n", jobs.ShellWord(rows[len(rows)-1][0]))
 	return nil

@@ -113,13 +113,13 @@ func (p *publication) hasMLX(size string) (current bool, err error) {
 		}
 	}
 	if changed != nil && (!current || !slices.Equal(changed, []string{collection.ReadmeFile})) {
-		return false, fmt.Errorf("%s: %s is not as publish wrote it: move it away, and the folder is made again", p.mlxPath(size), strings.Join(changed, ", "))
+		return false, fmt.Errorf("%s: %s has changed since publish wrote it: move it away, and publish will rebuild the directory", p.mlxPath(size), strings.Join(changed, ", "))
 	}
 	return current, nil
 }
 
 // errMLXFolder is for commands that take a collection of GGUF files.
-var errMLXFolder = errors.New("it holds folders for MLX, which publish --deployable mlx updates and --stale does not list")
+var errMLXFolder = errors.New("it holds MLX models, which publish --deployable mlx updates and --stale does not list")
 
 // holdsMLX reports whether a folder is that of a size for MLX, or has one in it.
 func holdsMLX(folder string) bool {

@@ -27,7 +27,8 @@ func (p *publication) checkLicense() error {
 	if p.License != "" {
 		names, ok := export.HubLicenses(p.License)
 		if !ok || len(names) == 0 {
-			return fault.BadSetting("license", "the hub has no name for %q: give one of https://huggingface.co/docs/hub/repositories-licenses, such as apache-2.0, "+
+			return fault.BadSetting("license", "the Hub does not know the license %q: "+
+				"give one of https://huggingface.co/docs/hub/repositories-licenses, such as apache-2.0, "+
 				"or --license other with --license-name and --license-link", p.License)
 		}
 		p.License = strings.Join(names, ",")
@@ -46,7 +47,7 @@ func (p *publication) checkLicense() error {
 	}
 	isFile := collection.LicenceName(p.LicenseLink) == p.LicenseLink
 	if u, err := url.Parse(p.LicenseLink); p.LicenseLink != "" && !isFile && (err != nil || u.Scheme != "https" || u.Host == "" || strings.Contains(p.LicenseLink, " ")) {
-		return fault.BadSetting("license-link", "%q is neither an https address nor the name of a licence file, such as LICENSE", p.LicenseLink)
+		return fault.BadSetting("license-link", "%q is neither an https address nor the name of a license file, such as LICENSE", p.LicenseLink)
 	}
 	return nil
 }
@@ -108,11 +109,11 @@ func (p *publication) origin(ck *model.Checkpoint) export.Origin {
 // sayOrigin says what the hub will be told of the model.
 func (p *publication) sayOrigin() {
 	o := p.c.Origin
-	license := cmp.Or(o.License, "not known, --license names it")
+	license := cmp.Or(o.License, "unknown (set it with --license)")
 	if _, ok := export.HubLicenses(o.License); !ok && !o.LicenseOnHub {
-		license = fmt.Sprintf("%.80q, which the hub has no name for: the README says \"other\", unless --license names one", o.License)
+		license = fmt.Sprintf("%.80q, which the Hub does not know: the README says \"other\" unless you set --license", o.License)
 	}
-	p.Say("base    %s; licence %s", cmp.Or(o.BaseModel, "not known, --base-model names it"), license)
+	p.Say("base    %s; license %s", cmp.Or(o.BaseModel, "unknown (set it with --base-model)"), license)
 }
 
 // updateOrigin brings the licence files up to date, and the keys of the files that were made when
@@ -137,7 +138,8 @@ func (p *publication) updateOrigin(ctx context.Context) error {
 		}
 	}
 	if sizes := p.c.Mislabelled(); len(sizes) > 0 {
-		p.Say("note    the keys inside %s name an earlier licence or base model, and the README says so; --relabel rewrites them, and --upload then sends these files again",
+		p.Say("note    the metadata of %s names an earlier license or base model, and the README says so; "+
+			"--relabel rewrites it, and --upload then sends these files again",
 			strings.Join(sizes, ", "))
 	}
 	return nil

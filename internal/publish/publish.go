@@ -98,7 +98,8 @@ func (p *publication) publish(ctx context.Context) (err error) {
 		return fault.BadSetting("out", "%w", err)
 	}
 	if liesIn(p.Catalog.Data, folder) {
-		return fault.BadSetting("out", "%s holds the data folder, and is only for what is published: take another folder", p.Out)
+		return fault.BadSetting("out", "%s contains the data directory, but must contain only the files to "+
+			"publish: choose another directory", p.Out)
 	}
 	if err := p.Catalog.CheckWritable(catalog.Where{Out: folder}); err != nil {
 		return err
@@ -162,7 +163,7 @@ func (p *publication) publish(ctx context.Context) (err error) {
 // nothingNew returns the error of a call that had nothing to do.
 func (p *publication) nothingNew() error {
 	if p.offline != nil { // a script must not take a hub that is down for a model that is unchanged
-		return fmt.Errorf("whether %s has a newer commit is not known: %w", p.c.Base.Ref, p.offline)
+		return fmt.Errorf("could not check whether %s has a newer commit: %w", p.c.Base.Ref, p.offline)
 	}
 	return fmt.Errorf("%w: %s is up to date", ErrNothingNew, p.Out)
 }
@@ -207,7 +208,7 @@ func (p *publication) commandLine() string {
 // sayAgain tells a user who has interrupted the command how to go on, and returns err.
 func (p *publication) sayAgain(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
-		p.Say("to finish the collection, repeat the publish command: it goes on from here")
+		p.Say("to finish the collection, repeat the publish command: it continues from here")
 	}
 	return err
 }
@@ -240,14 +241,16 @@ func (p *publication) openRepository(ctx context.Context, name string) (*hub.Des
 	}
 	to, err := p.Resolver.Hub().OpenDestination(ctx, repo, visibility)
 	if errors.Is(err, hub.ErrVisibility) && !p.Private && !p.Public {
-		return nil, fmt.Errorf("--upload: %w; this collection was private so far, and --public gives it to everybody", err)
+		return nil, fmt.Errorf("--upload: %w; this collection has been private so far; "+
+			"use --public to make it available to everybody", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--upload: %w", err)
 	}
 	other := slices.IndexFunc(to.Files, func(name string) bool { return !strings.HasPrefix(name, ".") })
 	if other >= 0 && !slices.Contains(to.Files, collection.ManifestFile) && !p.Force {
-		return nil, fault.BadSetting("upload", "%s has files that publish did not put there, such as %s: take another name, or --force to replace its README and files of the same names", repo.Repo(), to.Files[other])
+		return nil, fault.BadSetting("upload", "%s has files that publish did not put there, such as %s: "+
+			"choose another name, or --force to replace its README and files of the same names", repo.Repo(), to.Files[other])
 	}
 	p.c.Repo, p.c.Private = repo.Repo(), to.Private
 	if to.Private {
@@ -303,7 +306,7 @@ func (p *publication) print(r Result) error {
 	ui.Table(p.Stdout, []string{"FILE", ">SIZE", ">KL", ">SAME TOP", ""}, rows)
 	p.Printf("\nreadme  %s\n", filepath.Join(p.Out, collection.ReadmeFile))
 	if r.Upload == nil {
-		p.Printf("hub     nothing was uploaded; --upload %s does that\n", cmp.Or(r.Repo, "OWNER/"+start.HubName(r.Base.Name+"-GGUF")))
+		p.Printf("hub     nothing was uploaded; to upload, add --upload %s\n", cmp.Or(r.Repo, "OWNER/"+start.HubName(r.Base.Name+"-GGUF")))
 	} else {
 		p.printUpload(r.Upload)
 	}
@@ -312,7 +315,7 @@ func (p *publication) print(r Result) error {
 
 func (p *publication) printUpload(u *hub.Uploaded) {
 	if u.Commit == "" {
-		p.Printf("hub     %s (%s) has all of it already\n", u.URL, u.Visibility)
+		p.Printf("hub     %s (%s) is already up to date\n", u.URL, u.Visibility)
 	} else {
 		p.Printf("hub     %s (%s), commit %.12s, %s sent\n", u.URL, u.Visibility, u.Commit, ui.Megabytes(u.Bytes))
 	}

@@ -45,13 +45,13 @@ func (p *publication) checkFlags() (err error) {
 	case p.value("model") == "":
 		return fault.Usage("publish takes a model, as in: paretopress publish hf:owner/name --out name-GGUF")
 	case p.Out == "":
-		return fault.BadSetting("out", "give the folder for the collection")
+		return fault.BadSetting("out", "give the directory for the collection")
 	case p.gave("upload") && p.Upload == "":
 		return fault.BadSetting("upload", "it is empty; want owner/name")
 	case p.Private && p.Upload == "":
-		return fault.Usage("--private is about the repository of --upload, and none is given")
+		return fault.Usage("--private needs --upload")
 	case p.Public && p.Upload == "":
-		return fault.Usage("--public is about the repository of --upload, and none is given")
+		return fault.Usage("--public needs --upload")
 	case p.Public && p.Private:
 		return fault.Usage("--public and --private contradict each other: give one")
 	case p.MaxWindows < 1:
@@ -210,7 +210,7 @@ func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err e
 			return nil, err
 		}
 		if p.offline = m.Offline; m.Offline != nil {
-			p.Say("taking %s from the cache: %s", m.Ref, ui.OneLine(m.Offline))
+			p.Say("using %s from the cache: %s", m.Ref, ui.OneLine(m.Offline))
 		}
 		p.model, base.Commit, name = m.Ref.String(), m.Ref.Revision, jobs.Run{Model: m.Ref.String()}.ModelName()
 		if ref.File != "" {
@@ -233,7 +233,7 @@ func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err e
 		base.Template = templateDigest(ck)
 	}
 	if was := c.Base; len(c.Files) > 0 && was != base {
-		p.Say("changed %s is not what the collection was made from: all sizes are made again", base.Ref)
+		p.Say("changed %s differs from the model that the collection was made from, so all sizes will be rebuilt", base.Ref)
 	}
 	for name, data := range p.licenseTexts {
 		if collection.Replaces(p.beside, name, data) {
@@ -245,12 +245,13 @@ func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err e
 			return nil, fault.BadSetting("mmproj", "%w", err)
 		}
 	} else if ck.Pictures() && p.Deployable == jobs.DeployableGGUF && !slices.ContainsFunc(c.Extras, func(e collection.Extra) bool { return e.Projector }) {
-		p.Say("note    the files are for text only: --mmproj adds the model's part for pictures, which convert_hf_to_gguf.py --mmproj writes")
+		p.Say("note    the files are for text only: --mmproj adds the model's vision encoder, " +
+			"which convert_hf_to_gguf.py --mmproj writes")
 	}
 	c.Base = base
 	c.SetOrigin(p.origin(ck))
 	if word := c.SkippedFor(); word != "" {
-		p.Say("warning llama-server -hf skips files with %q in their names: --pattern gives them others", word)
+		p.Say("warning llama-server -hf skips files with %q in their names: use --pattern to rename them", word)
 	}
 	if err := p.checkCard(ctx, c.Origin); err != nil {
 		return nil, err
@@ -270,7 +271,7 @@ func (p *publication) follow(ctx context.Context, now hub.Ref) error {
 		return nil
 	}
 	if same {
-		p.Say("same    %s has a new commit with the same model: no size is made again for it", p.c.Base.Ref)
+		p.Say("same    %s has a new commit, but the model is unchanged, so the commit causes no rebuild", p.c.Base.Ref)
 		p.c.SetCommit(now.Revision)
 	}
 	return err
@@ -321,7 +322,7 @@ func (p *publication) targets(ck *model.Checkpoint, sizes []string) (map[string]
 			return nil, fault.BadSetting("sizes", "%s is not smaller than the model, which takes %s: leave it out", size, ui.Megabytes(ck.FileBytes()))
 		}
 		if p.Upload != "" && min(bytes, cmp.Or(p.c.Split, bytes)) > hub.MaxFileBytes {
-			return nil, fault.BadSetting("split", "%s would be a file of more than 500GB, which the hub refuses: give --split %s", size, DefaultSplit)
+			return nil, fault.BadSetting("split", "%s would be a file of more than 500GB, which the Hub refuses: give --split %s", size, DefaultSplit)
 		}
 		targets[size] = bytes
 	}

@@ -44,7 +44,7 @@ func (p *publication) update(ctx context.Context) (made []string, err error) {
 			break
 		}
 		if slices.ContainsFunc(missing, func(size string) bool { return slices.Contains(made, size) }) {
-			return nil, errors.New("--text: it changes while the files are made: give a copy that stays as it is")
+			return nil, errors.New("--text: the text changed while the files were being made: use a copy that does not change")
 		}
 		if err := p.makeBatch(ctx, missing, targets); err != nil {
 			return nil, err
@@ -122,7 +122,8 @@ func (p *publication) runSizes(ctx context.Context, batch []string, targets map[
 	defer func() {
 		if small := (*fault.SettingError)(nil); errors.Is(err, search.ErrUnreachable) && errors.As(err, &small) {
 			least := slices.MinFunc(batch, func(a, b string) int { return cmp.Compare(targets[a], targets[b]) })
-			err = fault.BadSetting("sizes", "%s is too small for the types that a matrix may have: leave it out, or allow smaller --types if there are any (%s)", least, ui.OneLine(small.Err))
+			err = fault.BadSetting("sizes", "%s is too small for the allowed quantization types: leave it out, "+
+				"or allow smaller --types if there are any (%s)", least, ui.OneLine(small.Err))
 		}
 	}()
 	var asked []string
@@ -146,7 +147,7 @@ func (p *publication) runSizes(ctx context.Context, batch []string, targets map[
 	if err != nil {
 		return "", err
 	}
-	return run.Folder, p.Launcher.CarryOut(ctx, run, launch.Order{Again: "the same command goes on from there", KeepModels: true}, func(run resolve.RunPlan, _ *launch.Backend, _ time.Duration) error {
+	return run.Folder, p.Launcher.CarryOut(ctx, run, launch.Order{Again: "repeat the same command to continue", KeepModels: true}, func(run resolve.RunPlan, _ *launch.Backend, _ time.Duration) error {
 		result, err := p.Launcher.WithFiles(ctx, run.Folder)
 		p.SayNotes(run, result)
 		return err

@@ -44,7 +44,7 @@ func ListStale(ctx context.Context, rs *resolve.Resolver, folders []string) erro
 	case failed != nil || due > 0:
 		return errors.Join(failed...)
 	case len(all) == 0:
-		return fmt.Errorf("%w: %s knows no collection; name the folders of others after --stale", ErrNothingNew, rs.Catalog.Data)
+		return fmt.Errorf("%w: no collection is recorded in %s; name the directories of collections after --stale", ErrNothingNew, rs.Catalog.Data)
 	}
 	return fmt.Errorf("%w: no collection is behind its model (%d checked)", ErrNothingNew, len(all))
 }
@@ -59,7 +59,7 @@ func collectionsIn(cat *catalog.Catalog, folders []string) (entries []collection
 			return nil, fault.BadSetting("stale", "%s: %w", folder, errMLXFolder)
 		}
 		if _, err := collection.ReadManifest(folder); errors.Is(err, fs.ErrNotExist) {
-			return nil, fault.BadSetting("stale", "%s has no %s: give folders that publish wrote", folder, collection.ManifestFile)
+			return nil, fault.BadSetting("stale", "%s has no %s: give directories that publish wrote", folder, collection.ManifestFile)
 		}
 		if folder, err = filepath.Abs(folder); err != nil {
 			return nil, err

@@ -57,7 +57,7 @@ func (rs *Resolver) lookAhead(r RunRequest, l *hub.Lacking) error {
 		return nil
 	}
 	o := rs.Outlook(job, c)
-	rs.Say("ahead   %s to download; then %s", ui.Megabytes(l.Bytes), OutlookText(o))
+	rs.Say("ahead   %s to download; then expect %s", ui.Megabytes(l.Bytes), OutlookText(o))
 	return rs.CheckAhead(job, rs.Ahead, o)
 }
 
@@ -73,11 +73,11 @@ func (rs *Resolver) Outlook(job jobs.Run, c model.Config) forecast.Outlook {
 
 // OutlookText formats an outlook.
 func OutlookText(o forecast.Outlook) string {
-	text := fmt.Sprintf("%s of disk and %s of memory", ui.Megabytes(o.Inputs+o.Files), ui.Megabytes(o.Memory))
+	text := fmt.Sprintf("%s of disk space and %s of memory", ui.Megabytes(o.Inputs+o.Files), ui.Megabytes(o.Memory))
 	if first := o.Text + o.Levels; first > 0 {
-		return fmt.Sprintf("the first file after about %s, with %s", ui.About(first), text)
+		return fmt.Sprintf("the initial file after about %s, using %s", ui.About(first), text)
 	}
-	return text
+	return "to use " + text
 }
 
 // CheckAhead returns an error that says what would fit if a run does not fit on this machine.
@@ -88,7 +88,8 @@ func (rs *Resolver) CheckAhead(job jobs.Run, u *Undownloaded, o forecast.Outlook
 		need, what = need+u.Bytes, "the model and the run need"
 	}
 	if known && need > free {
-		return fmt.Errorf("%s %s on the disk of %s, where %s are free: choose another disk with --data, or with HF_HOME for the model, or take a smaller model", what, ui.Megabytes(need), folder, ui.Megabytes(free))
+		return fmt.Errorf("%s %s on the disk of %s, but only %s are free: "+
+			"choose another disk with --data (or with HF_HOME for the model), or use a smaller model", what, ui.Megabytes(need), folder, ui.Megabytes(free))
 	}
 	most := rs.Cache.Most.bytes()
 	if o.Memory <= most {
@@ -103,10 +104,10 @@ func (rs *Resolver) CheckAhead(job jobs.Run, u *Undownloaded, o forecast.Outlook
 		}
 	}
 	if more := (o.Memory/1e8 + 1) * 1e8; more <= evaluator.MachineMemory() {
-		fits = append(fits, fmt.Sprintf("--max-memory %.1fGB if other programs leave it so much", float64(more)/1e9))
+		fits = append(fits, fmt.Sprintf("--max-memory %.1fGB if other programs leave that much free", float64(more)/1e9))
 	}
 	fits = append(fits, "a smaller model")
-	return fmt.Errorf("the run needs %s of memory and may take %s (--max-memory): what would fit is %s", ui.Megabytes(o.Memory), ui.Megabytes(most), strings.Join(fits, ", or "))
+	return fmt.Errorf("the run needs %s of memory but is limited to %s (--max-memory): use %s", ui.Megabytes(o.Memory), ui.Megabytes(most), strings.Join(fits, ", or "))
 }
 
 // leastCalibration is the least number of tokens to calibrate on that a run is advised to take.

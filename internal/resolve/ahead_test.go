@@ -25,8 +25,8 @@ func TestCheckAhead(t *testing.T) {
 		"fits":                   {1, 1, math.MaxInt64, nil},
 		"disk":                   {1, math.MaxInt64 / 2, math.MaxInt64, []string{"--data", "a smaller model"}},
 		"disk of the model":      {math.MaxInt64 / 2, 1, math.MaxInt64, []string{"the model and the run need", "HF_HOME"}},
-		"memory for fewer words": {1, 1, 4.1e9, []string{"may take 4.10 GB", "--calibration-tokens 32768", "a smaller model"}},
-		"memory":                 {1, 1, 300e6, []string{"may take 300.00 MB", "a smaller model"}},
+		"memory for fewer words": {1, 1, 4.1e9, []string{"is limited to 4.10 GB", "--calibration-tokens 32768", "a smaller model"}},
+		"memory":                 {1, 1, 300e6, []string{"is limited to 300.00 MB", "a smaller model"}},
 	} {
 		s := &Resolver{Cache: CacheMemory{Most: tt.most}}
 		o := forecast.Ahead(c, forecast.WorkOf(job, c))
@@ -45,11 +45,11 @@ func TestCheckAhead(t *testing.T) {
 
 func TestOutlookText(t *testing.T) {
 	o := forecast.Outlook{Inputs: 8e9, Files: 9e9, Memory: 5e9}
-	if got, want := OutlookText(o), "17.00 GB of disk and 5.00 GB of memory"; got != want {
+	if got, want := OutlookText(o), "to use 17.00 GB of disk space and 5.00 GB of memory"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 	o.Text, o.Levels = time.Hour, 2*time.Hour
-	if got, want := OutlookText(o), "the first file after about 3.0h, with 17.00 GB of disk and 5.00 GB of memory"; got != want {
+	if got, want := OutlookText(o), "the initial file after about 3.0h, using 17.00 GB of disk space and 5.00 GB of memory"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

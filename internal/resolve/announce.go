@@ -28,7 +28,7 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 		return err
 	}
 	if p.Job.Memory != "" && p.Job.Context == "" {
-		rs.Say("context %d tokens; --context gives another", p.Job.ContextTokens(ck.Config().MaxPositions))
+		rs.Say("context planning for %d tokens; use --context to change the context length", p.Job.ContextTokens(ck.Config().MaxPositions))
 	}
 	if p.Searched.Plan != nil {
 		rs.Say("method  %v", p.Searched.Plan)
@@ -46,7 +46,7 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 		return err
 	}
 	if other, _ := rs.Catalog.Writer(p.named); other != "" && catalog.Exists(p.named) { // only for a note
-		rs.Say("note    this run replaces %s; the file that is there now stays in %s", p.named, other)
+		rs.Say("note    this run replaces %s; the current file remains available in %s", p.named, other)
 	}
 	rs.SayTemplate(p.Job, ck)
 	rs.SayImportance(p.Job, ck)
@@ -54,7 +54,8 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 		return nil
 	}
 	if !evaluator.InEngine(ck.Config()) { // which would take minutes to time
-		rs.Say("expect  a file with the mix that prices pick, then how close it is to the original; steps to a better mix need gradients, which llama.cpp does not give")
+		rs.Say("expect  a file whose quantization types are selected by estimated KL cost, " +
+			"then a measurement of its quality; a further search needs gradients, which llama.cpp does not provide")
 		return nil
 	}
 	if rs.stored() != nil && rs.Site.Elsewhere() { // nobody knows how fast the workers are that there will be
@@ -81,14 +82,15 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 // SayFitness says what the search goes by, where forecasts or the objectives suggest otherwise.
 func (rs *Resolver) SayFitness(j jobs.Run) {
 	if j.Measures() && j.Budget < jobs.NoBudget {
-		rs.Say("fitness %s, measured on up to %d candidates; no forecast includes the time for that", j.Fitness, j.Budget/int64(j.SeqLen))
+		rs.Say("fitness %s, measured on up to %d candidates; the time estimates do not include these measurements", j.Fitness, j.Budget/int64(j.SeqLen))
 	}
 	if j.FitnessCommand != "" && !j.BringsCommand() {
 		rs.Say("note    candidates wait for a worker that was started with --allow-command '%s=COMMAND'", j.FitnessCommand)
 	}
 	for _, name := range []string{objective.NLL.Name, objective.Error.Name} {
 		if j.Fitness == "" && slices.Contains(j.Objectives, name) {
-			rs.Say("note    the search goes by KL, and %s only picks among its results; --fitness %[1]s searches by it", name)
+			rs.Say("note    the search optimizes KL divergence and uses %s only to select among its results; "+
+				"use --fitness %[1]s to optimize it directly", name)
 		}
 	}
 }
@@ -110,13 +112,14 @@ func (rs *Resolver) SayTask(name string) {
 // SayTemplate warns of a chat template that fails, or that a download may have missed.
 func (rs *Resolver) SayTemplate(job jobs.Run, ck *model.Checkpoint) {
 	if len(ck.Glob("tokenizer.json")) > 0 && len(ck.Glob("tokenizer_config.json"))+len(ck.Glob("chat_template.*")) == 0 && job.Deployable != "" && job.Model != jobs.Builtin {
-		rs.Say("note    the folder has no tokenizer_config.json, so the file gets no chat template: download it, if the model has one")
+		rs.Say("note    the checkpoint has no tokenizer_config.json, so the output will have no chat template; " +
+			"download that file if the model has one")
 	}
 	err := inputs.CheckTemplate(ck, job)
 	switch {
 	case err == nil:
 	case job.WritesText():
-		rs.Say("warning %s, so the model will write a text without conversations; give one with --text", ui.OneLine(err))
+		rs.Say("warning %s, so the generated calibration data will contain no conversations; provide your own with --text", ui.OneLine(err))
 	default: // the conversations are joined without it
 		rs.Say("warning %s", ui.OneLine(err))
 	}
@@ -126,6 +129,7 @@ func (rs *Resolver) SayTemplate(job jobs.Run, ck *model.Checkpoint) {
 func (rs *Resolver) SayImportance(job jobs.Run, ck *model.Checkpoint) {
 	lacks, err := inputs.WithoutImportance(ck, job)
 	if err == nil && len(lacks) > 0 { // errors were found before
-		rs.Say("note    %s says nothing of %d matrices, such as %s: all their inputs count alike", job.Imatrix, len(lacks), lacks[0])
+		rs.Say("note    the importance matrix %s has no entry for %d matrices, such as %s, "+
+			"so all of their inputs are weighted equally", job.Imatrix, len(lacks), lacks[0])
 	}
 }

@@ -128,7 +128,8 @@ func (rs *Resolver) CheckFiles(ctx context.Context, paths []string, cf CheckOpti
 	// An original in Q8_0 serves for files that are smaller than it.
 	larger := slices.ContainsFunc(files, func(f *model.Checkpoint) bool { return f.FileBytes() > ck.FileBytes() })
 	if bits := BitsOfModel(ck); bits < 8 || larger && quantized(ck) {
-		rs.Say("warning --teacher is quantized itself, to %.1f bits per weight, and files are measured from it as it is: name the original in 16 bits", bits)
+		rs.Say("warning --teacher is itself quantized, to %.1f bits per weight, "+
+			"so files are compared with a quantized model; use the 16-bit original instead", bits)
 	}
 	rt, err := rs.runtimeFor(ctx, cf.Evaluator, ck, files)
 	if err != nil {
@@ -136,7 +137,8 @@ func (rs *Resolver) CheckFiles(ctx context.Context, paths []string, cf CheckOpti
 	}
 	defer rt.Close()
 	if have := evaluator.MachineMemory(); ck.FileBytes() > have {
-		rs.Say("note    the original has %s and this machine %s of memory, so it answers from the disk; its Q8_0 file as --teacher is faster", ui.Megabytes(ck.FileBytes()), ui.Megabytes(have))
+		rs.Say("note    the original model takes %s but this machine has %s of memory, so it will run from disk; "+
+			"using its Q8_0 file as --teacher is faster", ui.Megabytes(ck.FileBytes()), ui.Megabytes(have))
 	}
 	p := rs.NewProgress()
 	defer p.Close()
@@ -169,9 +171,9 @@ func (rs *Resolver) runtimeFor(ctx context.Context, name string, original *model
 	folders := slices.ContainsFunc(files, func(ck *model.Checkpoint) bool { return ck.GGUFPath() == "" })
 	switch {
 	case name == evaluator.Engine && listed:
-		return nil, fault.BadSetting("evaluator", "the engine does not know architecture %q", original.Config().Arch)
+		return nil, fault.BadSetting("evaluator", "the built-in engine does not support architecture %q", original.Config().Arch)
 	case name == llama.Name && folders:
-		return nil, fault.BadSetting("evaluator", "llama.cpp runs GGUF files, not folders")
+		return nil, fault.BadSetting("evaluator", "llama.cpp runs only GGUF files, not model directories")
 	case name == evaluator.Engine, name == "" && folders && !listed:
 		return evaluator.EngineRuntime(rs.Options()), nil
 	}
@@ -184,6 +186,6 @@ func (rs *Resolver) runtimeFor(ctx context.Context, name string, original *model
 	if err == nil || ctx.Err() != nil || name != "" || listed || rs.Llama != "" || rs.Getenv(library.Variable) != "" {
 		return rt, err
 	}
-	rs.Say("note    the engine answers, which is slower and says nothing about the runtime, since %s", ui.OneLine(err))
+	rs.Say("note    the check uses the built-in engine, which is slower and does not test the runtime, because %s", ui.OneLine(err))
 	return evaluator.EngineRuntime(rs.Options()), nil
 }

@@ -64,7 +64,7 @@ func (rs *Resolver) DeviceTable(ctx context.Context, c model.Config, threads int
 		return t, err
 	}
 	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), durable.Write(path, durable.EncodeJSON(t))); err != nil {
-		rs.Say("warning the times are not kept: %s", ui.OneLine(err))
+		rs.Say("warning could not save the timings: %s", ui.OneLine(err))
 	}
 	return t, nil
 }
@@ -131,11 +131,12 @@ func (rs *Resolver) settleDevice(ctx context.Context, job *jobs.Run, at catalog.
 		job.Device = line
 		return nil
 	} else if t, err = rs.thisDevice(ctx, job.Model, at.Resume); err != nil {
-		return ui.OrInterrupted(ctx, fmt.Errorf("speed is measured by llama.cpp, or comes from another machine by --device FILE: %w", err))
+		return ui.OrInterrupted(ctx, fmt.Errorf("speed estimates need llama.cpp, or timings from another machine "+
+			"(--device FILE): %w", err))
 	}
-	rs.Say("device  %s, by %s", cmp.Or(t.String(), "without a name"), cmp.Or(t.Runtime, "the table in "+job.Device))
+	rs.Say("device  %s, timings from %s", cmp.Or(t.String(), "unnamed"), cmp.Or(t.Runtime, "the table in "+job.Device))
 	if t.Busy {
-		rs.Say("warning %s; paretopress bench --types --model MODEL times them again", BusyNote)
+		rs.Say("warning %s; measure them again with: paretopress bench --types --model MODEL", BusyNote)
 	}
 	rs.sayGaps(*job, t)
 	job.Device = t.Line()
@@ -175,14 +176,15 @@ func (rs *Resolver) threadsFor(ctx context.Context, job jobs.Run) int {
 // sayGaps says what a table lacks of a job's types.
 func (rs *Resolver) sayGaps(job jobs.Run, t device.Table) {
 	if lacking := slices.DeleteFunc(slices.Clone(job.Types), func(kind string) bool { _, ok := t.Types[kind]; return ok }); len(lacking) > 0 {
-		rs.Say("warning the device has no times for %s, which count as %s; give them times, or --types without them", strings.Join(lacking, ", "), device.Dense)
+		rs.Say("warning the device has no timings for %s, so they are assumed to run like %s; "+
+			"add timings for them, or remove them from --types", strings.Join(lacking, ", "), device.Dense)
 	}
 	caches := slices.Clone(job.CacheTypes)
 	if len(caches) == 0 {
 		caches = price.DefaultCacheTypes()
 	}
 	if caches = slices.DeleteFunc(caches, func(kind string) bool { return t.Cache[kind] > 0 }); job.Memory != "" && len(caches) > 0 {
-		rs.Say("warning the device has no times for a cache in %s, so the forecast may be much too high", strings.Join(caches, ", "))
+		rs.Say("warning the device has no timings for a KV cache in %s, so the estimated speed may be much too high", strings.Join(caches, ", "))
 	}
 }
 
@@ -193,7 +195,7 @@ func namedDevice(name string) (device.Table, error) {
 	if !slices.Contains(device.Kinds(), kind) {
 		t, err := device.Read(name)
 		if errors.Is(err, fs.ErrNotExist) {
-			err = fmt.Errorf("%s is no file, and none of %s", name, strings.Join(append([]string{deviceHere, jobs.DeviceAny, jobs.DeviceNone}, device.Kinds()...), ", "))
+			err = fmt.Errorf("%s is neither a file nor one of %s", name, strings.Join(append([]string{deviceHere, jobs.DeviceAny, jobs.DeviceNone}, device.Kinds()...), ", "))
 		}
 		return t, err
 	}

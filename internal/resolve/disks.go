@@ -29,7 +29,7 @@ func CheckDisks(bank string, levels int64, folder string, files int64) error {
 func checkDisk(folder string, bytes int64) error {
 	folder, free, ok := machine.DiskOf(folder)
 	if ok && bytes > free {
-		return fmt.Errorf("the run will write %s below %s, where %s are free: choose another disk with --data, --bank and --out", ui.Megabytes(bytes), folder, ui.Megabytes(free))
+		return fmt.Errorf("the run will write %s to %s, but only %s are free: choose another disk with --data, --bank and --out", ui.Megabytes(bytes), folder, ui.Megabytes(free))
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func setField(field reflect.Value, text string) (err error) {
 
 // ParseTime reads a time in Go's units or in days: 90m, 2h, 1d, 1d12h.
 func ParseTime(text string) (whole time.Duration, err error) {
-	wrong, rest := fmt.Errorf("%q is not a time, want one like 90m, 2h or 1d", text), text
+	wrong, rest := fmt.Errorf("%q is not a duration such as 90m, 2h or 1d", text), text
 	if days, more, ok := strings.Cut(text, "d"); ok {
 		n, err := strconv.ParseFloat(days, 64)
 		if err != nil || !(n >= 0 && n < 1e5) {
@@ -100,7 +100,7 @@ func ParseTime(text string) (whole time.Duration, err error) {
 	}
 	part, err := time.ParseDuration(rest)
 	if _, unitless := time.ParseDuration(text + "h"); err != nil && unitless == nil {
-		return 0, fmt.Errorf("%s has no unit, want one as in %[1]sm or %[1]sh", text)
+		return 0, fmt.Errorf("%s has no unit; add one, as in %[1]sm or %[1]sh", text)
 	}
 	if err != nil {
 		return 0, wrong

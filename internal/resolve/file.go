@@ -62,7 +62,7 @@ func parseSettings(file string, data []byte) (all []Setting, err error) {
 	}
 	top := doc.Content[0]
 	if top.Kind != yaml.MappingNode {
-		return nil, fault.Usage("%s is not a job, which has a line \"key: value\" for each setting", file)
+		return nil, fault.Usage("%s is not a job file, which needs a line \"key: value\" for each setting", file)
 	}
 	seen := map[string]int{}
 	for i := 0; i+1 < len(top.Content); i += 2 {
@@ -75,7 +75,7 @@ func parseSettings(file string, data []byte) (all []Setting, err error) {
 			continue
 		}
 		if first, twice := seen[s.Key]; twice {
-			return nil, fault.Usage("%s:%d: %s is given on line %d already", file, s.Line, s.Key, first)
+			return nil, fault.Usage("%s:%d: %s is already set on line %d", file, s.Line, s.Key, first)
 		}
 		seen[s.Key] = s.Line
 		for i, item := range v.Content {
@@ -100,8 +100,8 @@ func (s Setting) Text(kind string) string {
 // Invalid returns the error for a setting of the file whose value is not of some type.
 func (f File) Invalid(s Setting, kind string, why error) error {
 	want, ok := map[string]string{
-		"int": "a whole number", "uint64": "a whole number from 0 on", "float32": "a number", "float64": "a number", "bool": "true or false",
-		"time.Duration": "a time such as 2h or 30m", "[]int": "whole numbers",
+		"int": "a whole number", "uint64": "a non-negative whole number", "float32": "a number", "float64": "a number", "bool": "true or false",
+		"time.Duration": "a duration such as 2h or 30m", "[]int": "whole numbers",
 	}[kind]
 	if ok {
 		why = fmt.Errorf("%q is not %s", s.Value, want)
@@ -151,7 +151,7 @@ func (f File) unknownKeys(unknown []Setting) error {
 	if first := unknown[0]; first.Line == 0 {
 		return fault.BadSetting(first.Key, "there is no such setting")
 	} else if strings.HasPrefix(first.Key, "model.") || strings.HasPrefix(first.Key, "lm-head") {
-		return fault.Usage("%s is not a job but a file of levels, which eval, export and finetune take with --config", f.Name)
+		return fault.Usage("%s is a configuration of levels, not a job file; pass it to eval, export or finetune with --config", f.Name)
 	}
 	var names []string
 	for _, s := range unknown[:min(len(unknown), maxUnknown)] {

@@ -70,7 +70,7 @@ func (rs *Resolver) timeFiles(ctx context.Context, folder string, job jobs.Run, 
 		if _, t, err := rs.TimeFile(ctx, ck, threads); err != nil {
 			continue
 		} else if err := results.AddTiming(folder, file, t); err != nil {
-			rs.Say("warning the measured speed is not kept: %s", ui.OneLine(err))
+			rs.Say("warning could not save the measured speed: %s", ui.OneLine(err))
 		}
 	}
 }
@@ -102,7 +102,8 @@ func (rs *Resolver) checkAnswers(ctx context.Context, folder string, job jobs.Ru
 	}
 	_, noLlama := library.Find(rs.LlamaFolder(), rs.Getenv)
 	if (noLlama != nil || job.Deployable != jobs.DeployableGGUF) && ck.Config().Parameters() > engineChecksUpTo || ck.FileBytes() > evaluator.MachineMemory()/4*3 {
-		rs.Say("note    a check of the answers would take long here, and is left to paretopress check")
+		rs.Say("note    the model's answers were not checked, because that would be slow on this machine; " +
+			"use paretopress check to check them")
 		return
 	}
 	r, err := rs.CheckFiles(ctx, paths, CheckOptions{Teacher: original, Context: LongContext})
@@ -134,6 +135,6 @@ func (rs *Resolver) KeepChecks(folder string, r CheckReport) {
 		err = results.AddChecks(folder, checks)
 	}
 	if err != nil {
-		rs.Say("warning the report lacks this check: %s", ui.OneLine(err))
+		rs.Say("warning could not add this check to the report: %s", ui.OneLine(err))
 	}
 }

@@ -24,10 +24,11 @@ func ForecastText(f forecast.Forecast, quick bool) string {
 		return fmt.Sprintf("the file after about %s", ui.About(f.Text+f.Levels))
 	}
 	if f.Refine > 0 {
-		return fmt.Sprintf("the first answer after about %s, then about %s to refine it and %s to measure what it is worth; a search, if it pays, takes up to %s",
+		return fmt.Sprintf("the initial result after about %s, then about %s to refine it and %s to measure its "+
+			"quality; if a search is worthwhile, it adds up to %s",
 			ui.About(f.Text+f.Levels), ui.About(f.Refine), ui.About(f.HeldOut), ui.About(f.Search))
 	}
-	return fmt.Sprintf("the first answer after about %s, then up to %s for a better one and %s to measure what it is worth", ui.About(f.Text+f.Levels), ui.About(f.Search), ui.About(f.HeldOut))
+	return fmt.Sprintf("the initial result after about %s, then up to %s to search for a better one and %s to measure its quality", ui.About(f.Text+f.Levels), ui.About(f.Search), ui.About(f.HeldOut))
 }
 
 // TimeNote says so where the first answer takes longer than the time that a job is given, if it has
@@ -37,7 +38,7 @@ func TimeNote(limit time.Duration, f forecast.Forecast) string {
 	if limit <= 0 || first <= limit {
 		return ""
 	}
-	return fmt.Sprintf("--time %v counts from the first answer, which takes about %s by itself", limit, ui.About(first))
+	return fmt.Sprintf("--time %v starts counting only after the initial result, which takes about %s", limit, ui.About(first))
 }
 
 // TextNote says how long the model writes a text, if that is worth a person's while, and what saves
@@ -46,14 +47,15 @@ func TextNote(text time.Duration) string {
 	if text < 10*time.Second {
 		return ""
 	}
-	return fmt.Sprintf("the model takes about %s of that to write a text; --text FILE, with text like what it will read, saves them", ui.About(text))
+	return fmt.Sprintf("about %s of that time is spent generating calibration data; to skip this step, "+
+		"pass --text FILE with text that is typical of your use", ui.About(text))
 }
 
 // DiskText formats the disk space of a forecast.
 func DiskText(f forecast.Forecast) string {
 	text := ui.Megabytes(max(f.Disk, 1000)) // whatever a run does, it writes some numbers
 	if f.DiskMost > f.Disk+f.Disk/10 {
-		text += fmt.Sprintf(", at most %s if the search asks for every level", ui.Megabytes(f.DiskMost))
+		text += fmt.Sprintf(", at most %s if the search needs every level", ui.Megabytes(f.DiskMost))
 	}
 	return text
 }

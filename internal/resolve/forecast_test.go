@@ -10,7 +10,7 @@ import (
 )
 
 func TestTextNote(t *testing.T) {
-	if got, want := TextNote(4*time.Minute), "the model takes about 4m of that to write a text; --text FILE, with text like what it will read, saves them"; got != want {
+	if got, want := TextNote(4*time.Minute), "about 4m of that time is spent generating calibration data; to skip this step, pass --text FILE with text that is typical of your use"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 	if got := TextNote(3 * time.Second); got != "" {
@@ -23,7 +23,7 @@ func TestForecastText(t *testing.T) {
 	if got, want := ForecastText(f, true), "the file after about 2m"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if got, want := ForecastText(f, false), "the first answer after about 2m, then up to 1.5h for a better one and 12s to measure what it is worth"; got != want {
+	if got, want := ForecastText(f, false), "the initial result after about 2m, then up to 1.5h to search for a better one and 12s to measure its quality"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
@@ -40,7 +40,7 @@ func TestTimeNote(t *testing.T) {
 
 func TestDiskText(t *testing.T) {
 	for f, want := range map[forecast.Forecast]string{
-		{Disk: 307e6, DiskMost: 864e6}: "307.00 MB, at most 864.00 MB if the search asks for every level",
+		{Disk: 307e6, DiskMost: 864e6}: "307.00 MB, at most 864.00 MB if the search needs every level",
 		{Disk: 307e6, DiskMost: 310e6}: "307.00 MB",
 		{Disk: 4.5e9, DiskMost: 4.5e9}: "4.50 GB",
 	} {

@@ -49,13 +49,13 @@ func (rs *Resolver) FetchModel(ctx context.Context, ref string) (pinned, path st
 		m, err = rs.Download(ctx, r, false)
 	}
 	if err != nil && hub.IsName(given) {
-		err = fmt.Errorf("%s; and from the hub: %w", Absent(given), err)
+		err = fmt.Errorf("%s; looking for it on the Hugging Face Hub also failed: %w", Absent(given), err)
 	}
 	if err != nil {
 		return "", "", err
 	}
 	if m.Offline != nil {
-		rs.Say("taking %s from the cache: %s", m.Ref, ui.OneLine(m.Offline))
+		rs.Say("using %s from the cache: %s", m.Ref, ui.OneLine(m.Offline))
 	}
 	rs.warnOfModel(m.Ref.String(), m.Path)
 	return m.Ref.String(), m.Path, nil
@@ -84,7 +84,7 @@ func (rs *Resolver) Download(ctx context.Context, r hub.Ref, hold bool) (hub.Mod
 // Absent says that there is no model of a name here, what is where it was looked for, and how the
 // hub would have it.
 func Absent(name string) string {
-	text := fmt.Sprintf("there is no file or folder %s here", name)
+	text := fmt.Sprintf("there is no file or directory %s here", name)
 	if folder := filepath.Dir(name); folder != "." {
 		var names []string
 		entries, err := hidden.ReadDir(folder)
@@ -94,7 +94,7 @@ func Absent(name string) string {
 		const most = 4
 		switch {
 		case err != nil:
-			text += fmt.Sprintf(", nor a folder %s", folder)
+			text += fmt.Sprintf(", nor a directory %s", folder)
 		case len(names) > most:
 			text += fmt.Sprintf("; %s has %s and %d more", folder, strings.Join(names[:most], ", "), len(names)-most)
 		case len(names) > 0:
@@ -102,7 +102,7 @@ func Absent(name string) string {
 		}
 	}
 	if r, err := hub.Parse("hf:" + name); err == nil && !hub.IsName(name) && !strings.HasSuffix(strings.ToLower(r.Name), ".gguf") {
-		text += fmt.Sprintf("; a model of the hub would be %s", r)
+		text += fmt.Sprintf("; for a model on the Hugging Face Hub, write %s", r)
 	}
 	return text
 }

@@ -27,7 +27,7 @@ func (rs *Resolver) BuildJob(ctx context.Context, r RunRequest) (jobs.Run, error
 		return job, fault.AsUsage(err)
 	}
 	if search.IsOwn(job.Method) && !slices.Contains(search.Registered(), job.Method) {
-		return job, fault.BadSetting("method", "this program has no %s: a Go program adds it with search.Register", job.Method)
+		return job, fault.BadSetting("method", "this program has no search method %s; a Go program can add one with search.Register", job.Method)
 	}
 	if err = AbsoluteJob(&job, !r.Resume); err != nil {
 		return job, err

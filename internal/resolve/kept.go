@@ -17,16 +17,18 @@ func (l *SizeCheck) NoteKept(c model.Config, searched *search.Space, quantized b
 		size := searched.Bytes(make(search.Candidate, len(searched.Units)))
 		why := "as after quantization-aware training"
 		if quantized {
-			why = "the model's own type"
+			why = "the model's own quantization type"
 		}
-		l.Note("grid    %d of %d matrices lie on the grid of %s, %s; they keep it where the size allows, all of them from %s on",
+		l.Note("grid    %d of %d matrices already lie on the quantization grid of %s, %s; "+
+			"they keep that type where the size allows, and all of them do at %s or more",
 			on.Matrices, all, strings.Join(on.Forms, " or "), why, ui.AtLeast(size))
 	}
 	if head := space.MTP(searched, c); head.Matrices > 0 {
-		how := "as it is"
+		how := "unchanged"
 		if at := slices.IndexFunc(head.Forms, func(form string) bool { return form != search.LevelDense }); at >= 0 {
 			how = "in " + head.Forms[at]
 		}
-		l.Note("mtp     the head for multi-token prediction is kept %s, %s of the file, since no text shows what fewer bits would cost it", how, ui.Megabytes(head.Bytes))
+		l.Note("mtp     the MTP head is kept %s and takes %s of the file, "+
+			"because calibration cannot measure how fewer bits would affect it", how, ui.Megabytes(head.Bytes))
 	}
 }

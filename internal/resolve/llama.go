@@ -78,7 +78,7 @@ func (rs *Resolver) preferCard(ctx context.Context, job *jobs.Run, numerics bool
 	if !numerics {
 		job.Numerics = jobs.NumericsFast
 	}
-	rs.Say("card    %s: llama.cpp scores there (--evaluator engine: on the CPU)", cmp.Or(card.Description, card.Name))
+	rs.Say("card    %s: llama.cpp evaluates candidates on this GPU (use --evaluator engine for the CPU)", cmp.Or(card.Description, card.Name))
 	return nil
 }
 
@@ -93,7 +93,7 @@ func (rs *Resolver) cardFor(ctx context.Context) (library.Device, bool) {
 	defer func() { _ = w.Close() }()
 	for _, m := range w.Machines() {
 		if m.Card != "" {
-			return library.Device{Description: m.Card + " of " + m.Host}, true
+			return library.Device{Description: m.Card + " on " + m.Host}, true
 		}
 	}
 	return library.Device{}, false
@@ -111,7 +111,8 @@ func (rs *Resolver) CheckLlama(ctx context.Context, job jobs.Run, ck *model.Chec
 		return nil
 	}
 	if _, err := library.Find(rs.LlamaFolder(), rs.Getenv); err != nil {
-		return fmt.Errorf("the engine does not know architecture %q, and %w; export --config rounds such a model without it", ck.Config().Arch, err)
+		return fmt.Errorf("the built-in engine does not support architecture %q, and %w; "+
+			"export --config can quantize such a model without llama.cpp", ck.Config().Arch, err)
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func TestCardIsPreferred(t *testing.T) {
 		}
 		err := s.preferCard(t.Context(), &x.job, false)
 		used := x.card && x.want == jobs.EvaluatorLlama
-		if err != nil || x.job.Evaluator != x.want || (x.job.Numerics == jobs.NumericsFast) != used || used != strings.Contains(said.String(), "a card: llama.cpp scores there") {
+		if err != nil || x.job.Evaluator != x.want || (x.job.Numerics == jobs.NumericsFast) != used || used != strings.Contains(said.String(), "a card: llama.cpp evaluates candidates on this GPU") {
 			t.Errorf("%+v: evaluator %q, said %q, %v", x.job, x.job.Evaluator, said.String(), err)
 		}
 	}

@@ -68,7 +68,7 @@ func (m MaxMemory) bytes() int64 {
 func ParseMaxMemory(text string) (MaxMemory, error) {
 	n, err := parseMemory(text)
 	if err == nil && n < leastMemory {
-		err = fmt.Errorf("the least that this program works with is %s", ui.Megabytes(leastMemory))
+		err = fmt.Errorf("paretopress needs at least %s", ui.Megabytes(leastMemory))
 	}
 	return MaxMemory(n), err
 }

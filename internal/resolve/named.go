@@ -24,7 +24,8 @@ func (rs *Resolver) takeNamed(r *RunRequest) (err error) {
 		return nil
 	}
 	if r.Away {
-		return fault.BadSetting("out", "a job that is handed over writes no file on this machine; omit --out, and fetch the file with: paretopress export ID best --out %s", jobs.ShellWord(r.Out))
+		return fault.BadSetting("out", "a submitted job writes no file on this machine; omit --out, "+
+			"and fetch the file with: paretopress export ID best --out %s", jobs.ShellWord(r.Out))
 	}
 	if r.named, err = filepath.Abs(r.Out); err != nil {
 		return err
@@ -45,11 +46,12 @@ func checkNamed(named string, job jobs.Run) error {
 	}
 	paths := namedPaths(named, job)
 	if job.Deployable != jobs.DeployableGGUF || len(paths) == 0 {
-		return fault.BadSetting("out", "%s is the name of a GGUF file, and this job writes none: ask for one with --size, or name a folder", named)
+		return fault.BadSetting("out", "%s is the name of a GGUF file, but this job does not write one: "+
+			"add --size, or name a directory", named)
 	}
 	for _, path := range paths {
 		if durable.Covers(path, job.Model, job.Teacher) != "" {
-			return fault.BadSetting("out", "%s is the model that the run reads; take another name", path)
+			return fault.BadSetting("out", "%s is the run's input model; choose another name", path)
 		}
 		if err := evalworker.CheckNamed(path); err != nil {
 			return fault.BadSetting("out", "%w", catalog.Taken(err))

@@ -191,7 +191,7 @@ func checkFiles(folder string, job jobs.Run) error {
 		}
 		for _, path := range []string{filepath.Join(folder, f.Name), filepath.Join(folder, f.Name) + ".md"} {
 			if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
-				return fault.Usage("%s is where the run would write its file: move it, or give another folder with --out", path)
+				return fault.Usage("%s is where the run would write its file: move it, or give another directory with --out", path)
 			}
 		}
 	}
@@ -210,10 +210,10 @@ func (rs *Resolver) Begin(ctx context.Context, p *RunPlan) (done bool, err error
 		case err != nil:
 			return false, err
 		case at == catalog.ReachedStop && !p.Resume:
-			rs.Say("this job was stopped before its end; continue it with: paretopress run --resume --out %s%s", jobs.ShellWord(p.Folder), rs.Catalog.DataFlag())
+			rs.Say("this job was stopped before it finished; continue it with: paretopress run --resume --out %s%s", jobs.ShellWord(p.Folder), rs.Catalog.DataFlag())
 			return true, nil
 		case at == catalog.ReachedEnd && !p.Relimited && (!p.Resume || catalog.StopReason(p.Folder) == ""): // or its check is left
-			rs.Say("this job was done before; these are its results (--seed N searches again)")
+			rs.Say("this job has already finished; these are its results (use a different --seed to search again)")
 			return true, nil
 		case p.Quick && !p.Resume && catalog.HasFirstFiles(p.Folder):
 			return true, nil

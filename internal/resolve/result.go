@@ -60,7 +60,8 @@ func (p RunPlan) Notes() []string {
 		notes = append(notes, export.RotationNote)
 	}
 	if catalog.Folded(p.Folder) {
-		notes = append(notes, "scales are folded into the norms, so LoRA adapters made for the original do not work with this file; with --fold none they do")
+		notes = append(notes, "scales are folded into the norms, so LoRA adapters made for the original do not "+
+			"work with this file; use --fold none if you need them")
 	}
 	return notes
 }

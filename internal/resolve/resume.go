@@ -121,7 +121,8 @@ func (rs *Resolver) sameJob(ctx context.Context, p *RunPlan, r Request[jobs.Run]
 		return err
 	}
 	if err := rs.settleModels(ctx, p, &given, keys); errors.Is(err, fault.ErrChanged) {
-		return fmt.Errorf("%w: for a run of its own leave out --out, or give another folder; without --model that run goes on as it began", err)
+		return fmt.Errorf("%w: to start a new run, omit --out or choose another directory; "+
+			"to continue that run with its original model, omit --model", err)
 	} else if err != nil {
 		return err
 	}
@@ -136,9 +137,10 @@ func (rs *Resolver) sameJob(ctx context.Context, p *RunPlan, r Request[jobs.Run]
 	}
 	hint := ""
 	if slices.Contains(keys, "refine") && p.Job.Refines() {
-		hint = "; --time refines it on more text"
+		hint = "; use --time to refine it on more text"
 	}
-	return catalog.Taken(fault.BadSetting("resume", "the run in %s has %s; continue it without what differs, or take another folder%s", p.Folder, strings.Join(others, ", "), hint))
+	return catalog.Taken(fault.BadSetting("resume", "the run in %s was started with %s; omit the settings that differ to "+
+		"continue it, or choose another directory%s", p.Folder, strings.Join(others, ", "), hint))
 }
 
 // differences names the settings with the given keys that are not the same in two jobs.
@@ -162,7 +164,7 @@ func differences(was, now jobs.Run, keys []string, at catalog.Where) (others []s
 	}
 	for _, key := range keys {
 		if a, b := values[0][key], values[1][key]; key == "device" && was.OnDevice() && a != b { // a long line
-			others = append(others, "other times than those of --device")
+			others = append(others, "timings that differ from those of --device")
 		} else if !reflect.DeepEqual(a, b) {
 			name, has := at.Alias(key, text(a))
 			_, asked := at.Alias(key, text(b))

@@ -90,7 +90,8 @@ func (rs *Resolver) settleModels(ctx context.Context, p *RunPlan, given *jobs.Ru
 		case same || m.digest == "": // nothing was done yet with the commit of then
 			*m.was, *m.now = now, now
 		case branch:
-			return fault.Mark(fault.ErrChanged, fmt.Errorf("%s has other weights than %s, which the run in %s began with", now, *m.was, p.Folder))
+			return fault.Mark(fault.ErrChanged, fmt.Errorf("the weights of %s differ from those of %s, "+
+				"which the run in %s was started with", now, *m.was, p.Folder))
 		}
 	}
 	p.moved = at.Model != p.Job.Model || at.Teacher != p.Job.Teacher
@@ -133,7 +134,7 @@ func (p RunPlan) noteModels() error {
 func MissingModel(job jobs.Run) error {
 	for _, m := range []struct{ flag, ref string }{{"--model", job.Model}, {"--teacher", job.Teacher}} {
 		if gone(m.ref) {
-			return fmt.Errorf("the model %s of this run is not there any more: say with %s where it is now", m.ref, m.flag)
+			return fmt.Errorf("this run's model %s no longer exists: give its new location with %s", m.ref, m.flag)
 		}
 	}
 	return nil

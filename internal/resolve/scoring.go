@@ -16,7 +16,7 @@ import (
 func (rs *Resolver) CompleteScoring(ctx context.Context, in *score.Input, shorten bool) (err error) {
 	switch {
 	case in.Text == "" && in.Task == "" && in.Model != jobs.Builtin && in.Teacher != jobs.Builtin && !in.HasText():
-		return fault.Usage("--text, --task: neither is given")
+		return fault.Usage("--text, --task: at least one of them is required")
 	case in.Part != jobs.PartAll && in.Part != jobs.PartHeldOut:
 		return fault.BadSetting("part", "%q is neither %s nor %s", in.Part, jobs.PartAll, jobs.PartHeldOut)
 	case in.MaxWindows < 0:

@@ -49,7 +49,7 @@ func (sh shape[J]) begun(rs *Resolver, r Request[J]) (Plan[J], error) {
 		more = append(slices.Clip(more), "file")
 	}
 	if len(more) > 0 {
-		return Plan[J]{}, fault.Usage("--resume --out takes the job from the folder; leave out --%s", strings.Join(more, ", --"))
+		return Plan[J]{}, fault.Usage("--resume --out reads the job's settings from its directory; omit --%s", strings.Join(more, ", --"))
 	}
 	return sh.find(rs, r.Out)
 }
@@ -96,7 +96,8 @@ func (sh shape[J]) renew(rs *Resolver, name string, job J, at catalog.Where) (J,
 		case what != "" && folder == at.Out && at.Resume:
 			return job, jobs.ChangedSince(what, sh.kind.Name, folder)
 		case what != "" && folder == at.Out:
-			return job, fault.BadSetting("out", "%s has changed since the %s in %s was started; take another folder, or remove that %[2]s: paretopress jobs rm %[4]s", what, sh.kind.Name, folder, jobs.ShellWord(folder))
+			return job, fault.BadSetting("out", "%s has changed since the %s in %s was started; "+
+				"choose another directory, or remove that %[2]s: paretopress jobs rm %[4]s", what, sh.kind.Name, folder, jobs.ShellWord(folder))
 		case what != "":
 			if key, err = sh.key(now); err != nil {
 				return job, err
@@ -104,7 +105,7 @@ func (sh shape[J]) renew(rs *Resolver, name string, job J, at catalog.Where) (J,
 			if _, known, err := rs.Catalog.Known(name, key); err != nil || known != "" {
 				return now, err
 			}
-			rs.Say("changed since the %s in %s: %s; this is another one", sh.kind.Name, folder, what)
+			rs.Say("changed since the %s in %s: %s; this is therefore a separate job", sh.kind.Name, folder, what)
 			return now, nil
 		}
 	}

@@ -43,11 +43,12 @@ func (r *RunRequest) setTarget() error {
 	case r.Size == "" && r.BPW == 0:
 		return nil
 	case r.types("memory"):
-		return fault.Usage("--memory, --size: give one of them; with --memory the weights get what cache and buffers leave")
+		return fault.Usage("--memory, --size: give only one of them; with --memory, " +
+			"the weights get the memory left after the KV cache and buffers")
 	case r.Size != "" && r.BPW != 0:
-		return fault.Usage("--size, --bpw: give one of them")
+		return fault.Usage("--size, --bpw: give only one of them")
 	case r.types("target", "write"):
-		return fault.Usage("--size and --bpw are the target of a run; leave out --target and --write")
+		return fault.Usage("--size and --bpw already set the target of the run; omit --target and --write")
 	}
 	r.Job.Target, r.Job.Sizes = "", nil // a file's
 	switch {
@@ -66,7 +67,7 @@ func (r *RunRequest) setTarget() error {
 	}
 	for _, size := range sizes {
 		if size = strings.TrimSpace(size); len(sizes) > 1 && size != "" && strings.Trim(size, "0123456789.") == "" {
-			return fault.BadSetting(key, "%s has no unit; in a fraction write a point, as in 4.5GB", size)
+			return fault.BadSetting(key, "%s has no unit; write fractions with a decimal point, as in 4.5GB", size)
 		}
 		if bytes, err := jobs.ParseSize(size); err != nil {
 			return fault.BadSetting(key, "%w", err)
@@ -112,7 +113,7 @@ func (rs *Resolver) sizePresets(ctx context.Context, r *RunRequest) error {
 			return err
 		}
 		sizes[i] = ui.AtMost(bytes)
-		rs.Say("size    %s, as a file in %s has", sizes[i], name)
+		rs.Say("size    %s, the size of this model with the %s preset", sizes[i], name)
 	}
 	r.Size = strings.Join(sizes, ",")
 	return nil

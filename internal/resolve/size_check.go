@@ -27,18 +27,21 @@ type SizeCheck struct {
 func CheckSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on SizeCheck) {
 	if quantized(ck) && job.Teacher == "" { // what was lost is lost
 		defer func() {
-			on.Note("note    the model is quantized already, to %.1f bits per weight, and KL is measured from it as it is: start from the original in 16 bits if you can", BitsOfModel(ck))
+			on.Note("note    the model is already quantized, to %.1f bits per weight, "+
+				"so KL divergence is measured against a quantized model; start from the 16-bit original if you can", BitsOfModel(ck))
 		}()
 	}
 	on.NoteKept(ck.Config(), searched, quantized(ck))
 	if kept := space.Undivided(searched, job); kept.Matrices > 0 {
-		on.Note("note    %d matrices, %s, stay in 16 bits, since no group of --types divides their rows", kept.Matrices, ui.Megabytes(kept.Bytes))
+		on.Note("note    %d matrices (%s) stay in 16 bits, because their row length is not a multiple of any group size in --types", kept.Matrices, ui.Megabytes(kept.Bytes))
 	}
 	if c := ck.Config(); c.Listed() && job.Deployable == "" {
-		on.Note("note    no file of %s holds the levels of --space %s, so this run only measures them; --size makes a GGUF file", c.Family(), job.Space)
+		on.Note("note    no file format for %s can store the levels of --space %s, "+
+			"so this run only measures them; use --size to get a GGUF file", c.Family(), job.Space)
 	}
 	if ck.Pictures() && job.Deployable == jobs.DeployableGGUF {
-		on.Note("note    the model's part for pictures is left out; llama.cpp takes it from an mmproj file, which convert_hf_to_gguf.py --mmproj writes")
+		on.Note("note    the model's vision encoder is left out; llama.cpp loads it from an mmproj file, " +
+			"which convert_hf_to_gguf.py --mmproj writes")
 	}
 	largest := searched.Bytes(make(search.Candidate, len(searched.Units)))
 	if job.Memory != "" {
@@ -53,7 +56,7 @@ func CheckSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on 
 			t, _ := search.ParseTarget(job.Target)
 			size = int64(t.Value * float64(ck.Config().Parameters()) / 8)
 		} else if whole > size && largest < size-size/20 {
-			on.Note("note    the largest mix of --types takes %s, less than %s", ui.Megabytes(largest), ui.Megabytes(size))
+			on.Note("note    the largest configuration that --types allows takes %s, less than the requested %s", ui.Megabytes(largest), ui.Megabytes(size))
 		}
 		on.Files += min(size, largest)
 		on.Largest = max(on.Largest, min(size, largest))
@@ -73,7 +76,7 @@ func (l *SizeCheck) fit(job jobs.Run, sizes []jobs.File, whole int64) {
 	room := 0
 	for _, f := range sizes {
 		if size, err := search.ParseSize(f.Size); err == nil && whole <= size {
-			l.Note("fits    the model takes %s as it is and fits into %s uncompressed", ui.Megabytes(whole), f.Size)
+			l.Note("fits    the model takes %s and already fits into %s uncompressed", ui.Megabytes(whole), f.Size)
 			room++
 		}
 	}
@@ -92,13 +95,14 @@ func (l *SizeCheck) fitMemory(job jobs.Run, ck *model.Checkpoint) {
 	l.Largest = min(l.Files, memory)
 	whole, err := price.MemoryAt(ck, &jobs.Cache{Context: job.ContextTokens(ck.Config().MaxPositions), Keys: "f16", Values: "f16"})
 	if err == nil && whole.Total() <= memory && job.Speed == 0 {
-		l.Note("fits    the model takes %s of memory as it is, with a cache in f16, and fits into %s uncompressed", ui.Megabytes(whole.Total()), job.Memory)
+		l.Note("fits    the model takes %s of memory with an f16 KV cache and already fits into %s uncompressed", ui.Megabytes(whole.Total()), job.Memory)
 		l.Pointless = errPointless
 	}
 }
 
 // errPointless ends a run that would make a model worse for nothing.
-var errPointless = fault.Usage("there is nothing to compress: paretopress export writes the model as it is, --force compresses it all the same to the largest of --types")
+var errPointless = fault.Usage("there is nothing to compress: use paretopress export to write the model " +
+	"unchanged, or --force to quantize it anyway to the largest type in --types")
 
 // bitsOf returns the bits that a weight has in a file.
 func bitsOf(bytes, weights int64) float64 { return 8 * float64(bytes) / float64(max(1, weights)) }
@@ -136,7 +140,8 @@ func FitsAhead(job jobs.Run, c model.Config, bytes int64) (on SizeCheck) {
 	}
 	for _, f := range job.Files() {
 		if size, err := search.ParseSize(f.Size); err == nil && bitsOf(size, c.Parameters()) < bits {
-			on.Pointless = fault.Usage("%s %s is out of reach: it leaves %.2f bits for each weight, and the smallest type has %.2f", flag, f.Size, bitsOf(size, c.Parameters()), bits)
+			on.Pointless = fault.Usage("%s %s is out of reach: it leaves %.2f bits per weight, "+
+				"but the smallest quantization type needs %.2f", flag, f.Size, bitsOf(size, c.Parameters()), bits)
 			on.Pointless = &search.RangeError{Min: int64(bits * float64(c.Parameters()) / 8), Err: on.Pointless}
 		}
 	}

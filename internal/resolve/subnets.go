@@ -92,7 +92,7 @@ func (rs *Resolver) setSubnetSize(ctx context.Context, job *jobs.Subnets) error 
 		return err
 	}
 	if c := ck.Config(); c.Listed() {
-		return fmt.Errorf("nas cannot make %s narrower or shallower; paretopress run --size rounds it", c.Family())
+		return fmt.Errorf("nas cannot make %s narrower or shallower; use paretopress run --size to quantize it", c.Family())
 	}
 	whole := level.DenseBytes * ck.Config().Parameters()
 	job.SetSize(whole)

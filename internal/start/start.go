@@ -78,12 +78,14 @@ const vllmAdapter = "healed"
 func (m Model) All(runtime, modelfile string) Lines {
 	l := Lines{Commands: []string{m.Server(runtime)}}
 	if runtime == jobs.DeployableVLLM && m.Adapter != "" {
-		l.Notes = append(l.Notes, fmt.Sprintf("requests must ask for the model %q: under its own name vLLM serves the folder without the adapter", vllmAdapter))
+		l.Notes = append(l.Notes, fmt.Sprintf("requests must ask for the model %q: "+
+			"under the checkpoint's own name, vLLM serves it without the adapter", vllmAdapter))
 	}
 	if runtime == jobs.DeployableMLX {
 		l.Commands = append(l.Commands, "mlx_lm.generate --prompt Hello --model "+jobs.ShellWord(m.Path)) // mlx_lm.chat needs a chat template
 		if m.Cache != nil {
-			l.Notes = append(l.Notes, fmt.Sprintf("mlx-lm has no limit for the context: the planned memory holds up to %d tokens", m.Cache.Context))
+			l.Notes = append(l.Notes, fmt.Sprintf("mlx-lm does not limit the context length; "+
+				"the memory estimate is valid for up to %d tokens", m.Cache.Context))
 		}
 	}
 	if runtime != jobs.DeployableGGUF || m.Rotated {
@@ -95,7 +97,8 @@ func (m Model) All(runtime, modelfile string) Lines {
 		l.Notes = append(l.Notes, m.OllamaNotes()...)
 	}
 	if m.Adapter != "" {
-		l.Notes = append(l.Notes, "LM Studio loads no adapter; --heal-method scales heals within the file")
+		l.Notes = append(l.Notes, "LM Studio cannot load adapters; use --heal-method scales to store the healing "+
+			"in the model file itself")
 		return l
 	}
 	l.Commands = append(l.Commands, "lms import --copy "+jobs.ShellWord(m.Path))
@@ -183,12 +186,14 @@ func (m Model) OllamaNotes() (notes []string) {
 	switch c := m.Cache; {
 	case !m.quantizedCache():
 	case c.Keys == c.Values && (c.Keys == "q8_0" || c.Keys == "q4_0"):
-		notes = append(notes, fmt.Sprintf("Ollama's server needs OLLAMA_FLASH_ATTENTION=1 and OLLAMA_KV_CACHE_TYPE=%s in its environment, or the cache takes more memory than planned", c.Keys))
+		notes = append(notes, fmt.Sprintf("Ollama's server needs OLLAMA_FLASH_ATTENTION=1 and "+
+			"OLLAMA_KV_CACHE_TYPE=%s in its environment, or the KV cache takes more memory than planned", c.Keys))
 	default:
-		notes = append(notes, fmt.Sprintf("Ollama has no cache with keys in %s and values in %s, so the planned memory does not hold there", c.Keys, c.Values))
+		notes = append(notes, fmt.Sprintf("Ollama does not support a KV cache with keys in %s and values in %s, "+
+			"so the memory estimate does not apply to it", c.Keys, c.Values))
 	}
 	if m.splitsExperts() {
-		notes = append(notes, "Ollama cannot be told to leave experts to the CPU, so the speed does not hold there")
+		notes = append(notes, "Ollama has no setting to keep experts on the CPU, so the speed estimate does not apply to it")
 	}
 	return notes
 }
@@ -212,10 +217,10 @@ func (m Model) StudioNotes() []string {
 		settings = append(settings, fmt.Sprintf("batches of %d tokens", m.Cache.Batch))
 	}
 	if m.Split != "" {
-		settings = append(settings, "the GPU offload of "+m.Split)
+		settings = append(settings, "GPU offload equivalent to "+m.Split)
 	}
 	if settings == nil {
 		return nil
 	}
-	return []string{"in LM Studio, give the model's load settings " + strings.Join(settings, "; ")}
+	return []string{"in LM Studio, choose these load settings for the model: " + strings.Join(settings, "; ")}
 }

@@ -22,11 +22,11 @@ func TestAssumptions(t *testing.T) {
 	require.Equal(t, ModelfileHead+"FROM \"./A+B-4GB.gguf\"\nPARAMETER num_ctx 32768\nPARAMETER num_batch 128\nPARAMETER num_gpu 20\nPARAMETER num_thread 6\n"+modelfileEnd, m.Modelfile())
 	require.Len(t, l.Notes, 2)
 	require.Contains(t, l.Notes[0], "OLLAMA_KV_CACHE_TYPE=q8_0")
-	require.Contains(t, l.Notes[1], "keys in q8_0 and values in q8_0; batches of 128 tokens; the GPU offload of -ngl 20")
+	require.Contains(t, l.Notes[1], "keys in q8_0 and values in q8_0; batches of 128 tokens; GPU offload equivalent to -ngl 20")
 
 	m.Cache.Values, m.Split = "q5_1", "-ngl 33 --n-cpu-moe 4"
 	require.NotContains(t, m.Modelfile(), "num_gpu")
-	require.Regexp(t, "no cache with keys in q8_0 and values in q5_1.* experts", strings.Join(m.OllamaNotes(), " "))
+	require.Regexp(t, "does not support a KV cache with keys in q8_0 and values in q5_1.* experts", strings.Join(m.OllamaNotes(), " "))
 
 	require.Empty(t, Model{Path: "m.gguf"}.All(jobs.DeployableGGUF, "m.Modelfile").Notes)
 }

@@ -32,10 +32,11 @@ func openFolder(dir string) (*blob.Bucket, error) {
 func openURL(ctx context.Context, ref string, dial Dialer) (*blob.Bucket, string, error) {
 	u, err := url.Parse(ref)
 	if err != nil || u.Host == "" || u.Scheme != "s3" && u.Scheme != "gs" {
-		return nil, "", fault.Job("%q names no store: want a folder, s3://BUCKET or gs://BUCKET", ref)
+		return nil, "", fault.Job("%q is not a store: want a directory, s3://BUCKET or gs://BUCKET", ref)
 	}
 	if u.User != nil {
-		return nil, "", fault.Job("%s://%s: credentials do not belong in the address of a store; the environment gives them, as AWS_ACCESS_KEY_ID does", u.Scheme, u.Host)
+		return nil, "", fault.Job("%s://%s: credentials do not belong in the address of a store; "+
+			"set them in environment variables such as AWS_ACCESS_KEY_ID", u.Scheme, u.Host)
 	}
 	folder := strings.Trim(u.Path, "/")
 	u.Path = ""

@@ -45,7 +45,7 @@ var (
 	ErrNotFound = errors.New("not in the store")
 	// ErrRefused marks answers that will not change by asking again: wrong or missing credentials,
 	// a bucket that does not exist.
-	ErrRefused = errors.New("the store refuses")
+	ErrRefused = errors.New("the store refused the request")
 	// ErrUnavailable marks a bucket that could not be reached or was overloaded at every attempt.
 	ErrUnavailable = fault.Mark(fault.ErrUnavailable, errors.New("the store is not available"))
 )
@@ -114,10 +114,10 @@ func (s *Store) identify(ctx context.Context) error {
 	}
 	var a about
 	if err := json.Unmarshal(data, &a); err != nil || a.ID == "" {
-		return fault.Job("%s is no store of paretopress: its %s is damaged", s.name, aboutName)
+		return fault.Job("%s is not a valid paretopress store: its %s is damaged", s.name, aboutName)
 	}
 	if a.Protocol > Protocol {
-		return fault.Job("store %s was made by a later version of paretopress; update this one, which is on %s", s.name, machine.Name())
+		return fault.Job("store %s was made by a later version of paretopress; update paretopress on %s", s.name, machine.Name())
 	}
 	s.is = a
 	return nil
@@ -392,7 +392,7 @@ func (s *Store) there() error {
 		return nil
 	}
 	if _, err := os.Stat(s.dir); err != nil {
-		return errors.New("its folder is not there; is the drive connected?")
+		return errors.New("its directory is not there; is the drive connected?")
 	}
 	return nil
 }
@@ -414,7 +414,8 @@ func (s *Store) write(ctx context.Context, name string, request func(context.Con
 }
 
 func (s *Store) errEmpty() error {
-	return fmt.Errorf("store %s is empty; is its drive mounted? If it was emptied on purpose, any command with --store begins it anew", s.name)
+	return fmt.Errorf("store %s is empty; is its drive mounted? If it was emptied on purpose, "+
+		"any command with --store initializes it again", s.name)
 }
 
 // patiently carries out a request, again if it fails for a reason that may pass.

@@ -266,7 +266,7 @@ func TestDriveGone(t *testing.T) {
 	if err := os.Rename(dir, dir+"-away"); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Put(t.Context(), "a", []byte("b")); err == nil || !strings.Contains(err.Error(), "its folder is not there") || errors.Is(err, ErrNotFound) {
+	if err := s.Put(t.Context(), "a", []byte("b")); err == nil || !strings.Contains(err.Error(), "its directory is not there") || errors.Is(err, ErrNotFound) {
 		t.Errorf("error %v", err)
 	}
 	if _, err := os.Stat(dir); err == nil {

@@ -35,13 +35,14 @@ func (pr *Printer) PrintCheck(r resolve.CheckReport, answers bool) {
 		return
 	}
 	pr.printClosest(r.Files)
-	pr.Printf("\nby %s, with greedy answers", r.Files[ran].Runtime)
+	pr.Printf("\nchecked with %s, using greedy decoding", r.Files[ran].Runtime)
 	if !answers {
-		pr.Printf("; --verbose shows them")
+		pr.Printf("; --verbose shows the answers")
 	}
 	pr.Printf("\n")
 	if r.Files[ran].Short.Noise > 0 {
-		pr.Printf("note    this KL differs from a run's or a report's: llama.cpp itself computes it, on other passages of text\n")
+		pr.Printf("note    this KL divergence differs from the one in a run or report, " +
+			"because llama.cpp computes it here, on different passages of text\n")
 	}
 	var said []string
 	for _, f := range r.Files {
@@ -78,8 +79,8 @@ func (pr *Printer) printClosest(files []resolve.CheckedFile) {
 	}
 	slices.SortStableFunc(files, func(a, b resolve.CheckedFile) int { return cmp.Compare(a.Short.KL.Value, b.Short.KL.Value) })
 	if a, b := files[0], files[1]; objective.Ranks(a.Short.KL, b.Short.KL) {
-		pr.Printf("\n%s is closest to the original, with a KL of %s; %s has %s\n", a.Path, ui.Small(a.Short.KL.Value), b.Path, ui.Small(b.Short.KL.Value))
+		pr.Printf("\n%s is closest to the original, with a KL divergence of %s; %s has %s\n", a.Path, ui.Small(a.Short.KL.Value), b.Path, ui.Small(b.Short.KL.Value))
 	} else {
-		pr.Printf("\n%s and %s are equally close to the original: size and speed decide\n", a.Path, b.Path)
+		pr.Printf("\n%s and %s are equally close to the original, so choose by size and speed\n", a.Path, b.Path)
 	}
 }

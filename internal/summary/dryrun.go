@@ -76,14 +76,15 @@ func (pr *Printer) dryRunAhead(p resolve.RunPlan, beside BesideJob) error {
 	if err := pr.printJob(catalog.Run, p.Location, submission{p.Job, beside}, r.Notes...); err != nil {
 		return err
 	}
-	pr.Printf("# ahead   %s to download; then %s\n", ui.Megabytes(u.Bytes), resolve.OutlookText(o))
+	pr.Printf("# ahead   %s to download; then expect %s\n", ui.Megabytes(u.Bytes), resolve.OutlookText(o))
 	if note := resolve.TextNote(o.Text); note != "" {
 		pr.Printf("# note    %s\n", note)
 	}
 	if r.Unfit != "" {
 		pr.Printf("# unfit   %s\n", r.Unfit)
 	}
-	pr.Printf("# note    estimated from the shapes of the model; once its weights are here, the run measures how long it takes\n")
+	pr.Printf("# note    these estimates are based on the model's tensor shapes; " +
+		"the run measures its actual speed after the download\n")
 	return nil
 }
 
@@ -121,7 +122,8 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 	}
 	if shapes.Levels > 0 {
 		cost.Forecast = shapes.Forecast(p.Job, p.Searched.Space)
-		on.Note("note    estimated from the shapes of the model, with %s of memory, as if no other size had been made; the run itself begins by measuring", ui.Megabytes(shapes.Memory))
+		on.Note("note    these estimates are based on the model's tensor shapes, "+
+			"and assume %s of memory and nothing cached by earlier runs; the run measures its actual speed when it starts", ui.Megabytes(shapes.Memory))
 	} else if cost.Forecast, err = pr.Resolver.Forecast(ctx, p); err != nil {
 		return err
 	}
@@ -141,21 +143,21 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 	if r.Unfit != "" {
 		pr.Printf("# stops   %s\n", r.Unfit)
 	}
-	pr.Printf("# levels  %d for %d units\n", cost.Levels, cost.Units)
+	pr.Printf("# levels  %d ways to store the model's %d units (the parts that are compressed separately)\n", cost.Levels, cost.Units)
 	pr.Printf("# disk    %s\n", resolve.DiskText(cost.Forecast))
 	pr.sayRooms(p.Job, ck)
 	if p.Job.Budget < jobs.NoBudget { // otherwise --time ends it
-		pr.Printf("# search  %s tokens of candidates, about %.3g multiply-adds\n", ui.Count(cost.SearchTokens), cost.SearchMACs)
+		pr.Printf("# search  %s tokens to evaluate candidates, about %.3g multiply-adds\n", ui.Count(cost.SearchTokens), cost.SearchMACs)
 	}
-	pr.Printf("# expect  %s, on this machine\n", resolve.ForecastText(cost.Forecast, p.Quick || !evaluator.InEngine(ck.Config()))) // which has no steps
+	pr.Printf("# expect  %s (estimated for this machine)\n", resolve.ForecastText(cost.Forecast, p.Quick || !evaluator.InEngine(ck.Config()))) // which has no steps
 	if note := resolve.TextNote(cost.Forecast.Text); note != "" {
 		pr.Printf("# note    %s\n", note)
 	}
 	if p.Job.Heal != "" {
 		point, others := p.Job.HealTokens()
-		pr.Printf("# heal    %s tokens forward and backward for each point", ui.Count(point))
+		pr.Printf("# heal    %s training tokens for each healed model", ui.Count(point))
 		if others > 0 {
-			pr.Printf(", and up to %s to choose it among %d mixes", ui.Count(others), jobs.HealMixes)
+			pr.Printf(", and up to %s more to select it from %d configurations", ui.Count(others), jobs.HealMixes)
 		}
 		pr.Printf("\n")
 	}
@@ -187,11 +189,11 @@ func (pr *Printer) sayRooms(job jobs.Run, ck *model.Checkpoint) {
 	for _, t := range []string{"f16", "q8_0", "q4_0"} {
 		c.Keys, c.Values = t, t
 		if m, err := price.MemoryAt(ck, &c); err == nil && m.Total()-m.Weights < memory {
-			rooms = append(rooms, fmt.Sprintf("%s beside a cache in %s", ui.Megabytes(memory-m.Total()+m.Weights), t))
+			rooms = append(rooms, fmt.Sprintf("%s with the KV cache in %s", ui.Megabytes(memory-m.Total()+m.Weights), t))
 		}
 	}
 	if len(rooms) > 0 {
-		pr.Printf("# memory  at %d tokens of context, weights have up to %s\n", c.Context, strings.Join(rooms, ", "))
+		pr.Printf("# memory  at %d tokens of context, the weights can take up to %s\n", c.Context, strings.Join(rooms, ", "))
 	}
 }
 
@@ -212,10 +214,10 @@ func (pr *Printer) DryRunTraining(ctx context.Context, p resolve.TrainingPlan) e
 	if err := pr.printJob(catalog.Training, p.Location, p.Job); err != nil {
 		return err
 	}
-	pr.Printf("# trains  %s weights of %d matrices, %s, learning rate %.3g\n", ui.Count(plan.Trainable), plan.Targets, plan.Method, plan.LearningRate)
-	pr.Printf("# learns  %d steps, %s tokens forward and backward, from %d examples", plan.Steps, ui.Count(plan.Tokens), plan.Examples)
+	pr.Printf("# trains  %s parameters in %d matrices, %s, learning rate %.3g\n", ui.Count(plan.Trainable), plan.Targets, plan.Method, plan.LearningRate)
+	pr.Printf("# learns  %d steps, %s training tokens, from %d examples", plan.Steps, ui.Count(plan.Tokens), plan.Examples)
 	if plan.Cut > 0 || plan.Left > 0 {
-		pr.Printf(", %d of them cut, %d others left out", plan.Cut, plan.Left)
+		pr.Printf(", %d of them truncated, %d others skipped", plan.Cut, plan.Left)
 	}
 	pr.Printf("; %d held out\n", plan.HeldOut)
 	if plan.Note != "" {
@@ -223,11 +225,11 @@ func (pr *Printer) DryRunTraining(ctx context.Context, p resolve.TrainingPlan) e
 	}
 	where := "merged into"
 	if plan.Beside > 0 {
-		where = ui.Megabytes(plan.Beside) + " of it beside"
+		where = ui.Megabytes(plan.Beside) + " of it stored separately from"
 	}
-	pr.Printf("# delta   %s, %s the model of %s\n", ui.Megabytes(plan.DeltaBytes), where, ui.Megabytes(plan.Bytes))
+	pr.Printf("# delta   %s, %s the %s model\n", ui.Megabytes(plan.DeltaBytes), where, ui.Megabytes(plan.Bytes))
 	if plan.Regrow > 0 {
-		pr.Printf("# size    %s weights that were pruned may come back, within %s\n", ui.Count(plan.Regrow), p.Job.Size)
+		pr.Printf("# size    %s pruned weights may be restored without exceeding %s\n", ui.Count(plan.Regrow), p.Job.Size)
 	}
 	return nil
 }

@@ -67,7 +67,7 @@ func (pr *Printer) PrintResult(p resolve.RunPlan, b *launch.Backend, took time.D
 	if len(front.Files) > 0 && !pr.Verbose {
 		pr.PrintNumbers(front)
 		pr.printEnd(p, front)
-		pr.Printf("report  %s  # or here: paretopress front %s%s\n", results.ReportPath(p.Folder), p.ID, pr.Catalog.DataFlag())
+		pr.Printf("report  %s  # or in the terminal: paretopress front %s%s\n", results.ReportPath(p.Folder), p.ID, pr.Catalog.DataFlag())
 		return nil
 	}
 	pr.PrintFront(front)
@@ -140,9 +140,10 @@ func (pr *Printer) QuickResult(p resolve.RunPlan) bool {
 	}
 	pr.printEnd(p, front)
 	if largest(front, p.Job) && !p.Job.OnDevice() { // where a smaller mix may be a faster one
-		pr.Printf("note    a larger mix of --types would gain next to nothing, so a search would find nothing better\n")
+		pr.Printf("note    a larger combination of the quantization types in --types would gain almost nothing, " +
+			"so a search would not improve this file\n")
 	} else {
-		pr.Printf("more    paretopress run --resume --out %s%s  # measures it and goes on to a better one\n", jobs.ShellWord(p.Folder), pr.Resolver.LimitFlags()+pr.Catalog.DataFlag())
+		pr.Printf("more    paretopress run --resume --out %s%s  # measures this file and tries to improve it\n", jobs.ShellWord(p.Folder), pr.Resolver.LimitFlags()+pr.Catalog.DataFlag())
 	}
 	if pr.Verbose {
 		pr.PrintShares(front)
@@ -176,7 +177,8 @@ func (pr *Printer) printEnd(p resolve.RunPlan, f front.Front) {
 		}
 		pr.printFile(file.Path, m.Bytes, p.Starts(f, file).Adapter)
 		if p.Job.Heal != "" && m.Delta == "" {
-			pr.Printf("warning the file is not fine-tuned: healing has not made it better; if it diverged, a smaller --heal-learning-rate may help\n")
+			pr.Printf("warning the file is not fine-tuned, because healing did not improve it; " +
+				"if the training diverged, try a smaller --heal-learning-rate\n")
 		}
 		var says []string
 		if m.HeldOut != nil {
@@ -187,11 +189,11 @@ func (pr *Printer) printEnd(p resolve.RunPlan, f front.Front) {
 			says = append(says, "KL "+c.Lines[at][1])
 		}
 		if m.HeldOut != nil && strings.HasPrefix(c.Verdict, "is ") { // a second word on how close it is
-			says = append(says, "on the text of the check it "+c.Verdict)
+			says = append(says, "on the text used for the check, it "+c.Verdict)
 		} else if checked {
 			says = append(says, "it "+c.Verdict)
 		}
-		pr.Printf("quality %s\n", cmp.Or(strings.Join(says, "; "), fmt.Sprintf("not measured yet: paretopress check %s%s", p.ID, pr.Catalog.DataFlag())))
+		pr.Printf("quality %s\n", cmp.Or(strings.Join(says, "; "), fmt.Sprintf("not measured yet; measure it with: paretopress check %s%s", p.ID, pr.Catalog.DataFlag())))
 		if m.Refined != nil {
 			pr.Printf("        %v\n", m.Refined)
 		}
@@ -212,7 +214,7 @@ func (pr *Printer) printEnd(p resolve.RunPlan, f front.Front) {
 		}
 		var err error
 		if modelfile, err = writeModelfile(m); err != nil {
-			pr.Say("warning there is no Modelfile for Ollama: %s", ui.OneLine(err))
+			pr.Say("warning could not write the Modelfile for Ollama: %s", ui.OneLine(err))
 		}
 	}
 	lines := m.All(p.Job.Deployable, modelfile)
@@ -264,7 +266,7 @@ func writeModelfile(m start.Model) (string, error) {
 	case string(old) == text:
 		return path, nil
 	case err == nil && !ours:
-		return "", fmt.Errorf("%s is not one that a run wrote", path)
+		return "", fmt.Errorf("%s already exists and was not written by paretopress", path)
 	}
 	if err := durable.Write(path, []byte(text)); err != nil {
 		return "", err
@@ -288,7 +290,7 @@ func (pr *Printer) printSpeed(p resolve.RunPlan, f front.Front, file front.File,
 		if measured {
 			text += ", "
 		}
-		text += ui.Rate(m.Decode) + " by the forecast"
+		text += ui.Rate(m.Decode) + " estimated"
 		if f.Shares != nil {
 			text += " when half of the context is full"
 		}
@@ -301,10 +303,11 @@ func (pr *Printer) printSpeed(p resolve.RunPlan, f front.Front, file front.File,
 		pr.Printf("speed   %s\n", text)
 	}
 	if file.SpeedCost >= 1.01 {
-		pr.Printf("cost    without --speed the best file that fits would have about %.0f %% less KL\n", 100*(1-1/file.SpeedCost))
+		pr.Printf("cost    without --speed, the best file that fits would have about %.0f %% lower KL divergence\n", 100*(1-1/file.SpeedCost))
 	}
 	if least := speedSlack * job.Speed; 1e9/float64(m.Decode) < least || measured && !timed.Busy && timed.Speed < least {
-		pr.Printf("warning that is less than --speed %v; ask for more, or time the types again: %s\n", job.Speed, "paretopress bench --types --model "+jobs.ShellWord(job.Model))
+		pr.Printf("warning the file is slower than --speed %v; request a higher speed, "+
+			"or benchmark the quantization types again with: %s\n", job.Speed, "paretopress bench --types --model "+jobs.ShellWord(job.Model))
 	}
 }
 

@@ -79,7 +79,7 @@ func (pr *Printer) PrintStatus(b *launch.Backend, id string, st payload.Status) 
 		pr.Printf("note    %s\n", st.Aside)
 	}
 	if t := st.Training; t != nil && t.Prepared != nil {
-		pr.Printf("model   %s\ntrains  %s weights of %d matrices, step %d of %d\n", t.Prepared.Model, ui.Count(t.Prepared.Trainable), t.Prepared.Targets, t.Step, t.Steps)
+		pr.Printf("model   %s\ntrains  %s parameters in %d matrices, step %d of %d\n", t.Prepared.Model, ui.Count(t.Prepared.Trainable), t.Prepared.Targets, t.Step, t.Steps)
 	}
 	if p := st.Prepared; p != nil {
 		pr.Printf("model   %s\nspace   %s\n", p.Model, p.SpaceText)
@@ -141,7 +141,7 @@ func (pr *Printer) PrintStatus(b *launch.Backend, id string, st payload.Status) 
 			case step.Done:
 				state = "done"
 			case i == n.At:
-				state = "at work"
+				state = "running"
 			}
 			rows = append(rows, []string{step.Name, step.Does, state, step.Flow()})
 		}

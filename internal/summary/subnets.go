@@ -88,10 +88,10 @@ func (pr *Printer) DryRunSubnets(ctx context.Context, p resolve.SubnetsPlan) err
 	for _, c := range costs {
 		pr.Printf("# %-11s %s", c.Step, c.Does)
 		if c.SearchTokens > 0 {
-			pr.Printf(", %s tokens of candidates", ui.Count(c.SearchTokens))
+			pr.Printf(", %s tokens to evaluate candidates", ui.Count(c.SearchTokens))
 		}
 		if c.TrainedTokens > 0 {
-			pr.Printf(", %s tokens forward and backward", ui.Count(c.TrainedTokens))
+			pr.Printf(", %s training tokens", ui.Count(c.TrainedTokens))
 		}
 		pr.Printf("\n")
 		all += c.Takes
@@ -156,7 +156,7 @@ func (pr *Printer) printChosen(label string, m front.Model, first front.Front) {
 		if original.Questions != own.Questions { // a search by accuracy is judged on the half that it has not seen
 			of += fmt.Sprintf(" on all %d", original.Questions)
 		}
-		pr.Printf("task    accuracy %s on %d questions; the original %s, by chance %.3f\n", own.Accuracy.Text(3), own.Questions, of, own.Chance)
+		pr.Printf("task    accuracy %s on %d questions; the original scores %s, random guessing %.3f\n", own.Accuracy.Text(3), own.Questions, of, own.Chance)
 	}
 }
 
@@ -196,7 +196,7 @@ func (pr *Printer) PrintSubnets(p resolve.SubnetsPlan, b *launch.Backend, took t
 			}
 		}
 		if !pr.JSON {
-			pr.Printf("report  %s  # all sizes; or here: paretopress front %s\n", results.ReportPath(step.Path), jobs.ShellWord(step.Path))
+			pr.Printf("report  %s  # all sizes; or in the terminal: paretopress front %s\n", results.ReportPath(step.Path), jobs.ShellWord(step.Path))
 		}
 	}
 	if pr.JSON {

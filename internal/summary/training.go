@@ -54,18 +54,18 @@ func (pr *Printer) PrintTraining(p resolve.TrainingPlan, b *launch.Backend) erro
 	}
 	pr.PrintMeasured(r.Bytes-r.Beside-r.Regrown, r.Before, &r)
 	pr.Printf("held-out text, %d windows, nats per token; KL from the original model\n\n", r.After.Windows)
-	pr.Printf("training %s: %s weights, %d steps, %s tokens", p.ID, ui.Count(r.Trainable), r.Steps, ui.Count(r.Tokens))
+	pr.Printf("training %s: %s parameters, %d steps, %s tokens", p.ID, ui.Count(r.Trainable), r.Steps, ui.Count(r.Tokens))
 	if r.Seconds > 0 {
 		pr.Printf(", %s", ui.ShortDuration(time.Duration(r.Seconds*float64(time.Second))))
 	}
 	pr.Printf("\ndelta   %s, %s", r.Delta, ui.Megabytes(r.DeltaBytes))
 	switch {
 	case r.Beside > 0:
-		pr.Printf(", %s of it in a file of its own\n", ui.Megabytes(r.Beside))
+		pr.Printf(", %s of it in a separate file\n", ui.Megabytes(r.Beside))
 	case r.Regrown > 0:
-		pr.Printf(", merged: weights that were pruned before take %s more\n", ui.Megabytes(r.Regrown))
+		pr.Printf(", merged: restoring pruned weights adds %s to the model\n", ui.Megabytes(r.Regrown))
 	default:
-		pr.Printf(", merged: the model takes no more bytes\n")
+		pr.Printf(", merged: the model's size is unchanged\n")
 	}
 	if r.PEFT != "" {
 		pr.Printf("peft    %s\n", r.PEFT)

@@ -55,7 +55,8 @@ func (con *Console) PrintComparison(c report.Comparison) {
 		rows = append(rows, slices.Concat([]string{b.Name()}, make([]string, len(marks)), []string{fmt.Sprintf("%.*f", decimals, max(0, b.KL.Value)), fmt.Sprintf("%.3f", b.Perplexity())}))
 	}
 	Table(con.Stdout, append(head, ">PERPLEXITY", ">TOKENS", ">TIME"), rows)
-	con.Printf("KL from the original model on held-out text, nats per token, within so many tokens of candidates; PERPLEXITY at the end.\n")
+	con.Printf("KL divergence from the original model on held-out text, in nats per token, " +
+		"after each number of search tokens. PERPLEXITY is that of the final result.\n")
 	if n := len(methods[0]); n > 1 {
 		con.Printf("Means ± standard errors over %d seeds.\n", n)
 	}
@@ -64,7 +65,7 @@ func (con *Console) PrintComparison(c report.Comparison) {
 		case s.Plan != "":
 			con.Printf("%s is %s.\n", s.Method, s.Plan)
 		case s.Method == jobs.MethodGuided:
-			con.Printf("%s begins with the prices of the levels, whose tokens and time are not counted.\n", s.Method)
+			con.Printf("%s first estimates the KL cost of each level; the tokens and time for that are not counted.\n", s.Method)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 func PerToken(p objective.PerToken) string {
 	text := fmt.Sprintf("median %s, 99 %% below %s, 99.9 %% below %s; the most likely token is the same at %.1f %% of positions", Small(p.Median), Small(p.P99), Small(p.P999), 100*p.SameTop)
 	if p.Rerouted > 0 {
-		text += fmt.Sprintf("; a block chooses other experts for %.1f %% of tokens", 100*p.Rerouted)
+		text += fmt.Sprintf("; a layer selects different experts for %.1f %% of tokens", 100*p.Rerouted)
 	}
 	return text
 }

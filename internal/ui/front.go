@@ -138,13 +138,14 @@ func (con *Console) PrintFront(f front.Front) {
 	if measured || len(f.Points) == 0 {
 		con.printLegend(f, searched, compare)
 	} else {
-		con.Printf("None is measured yet: these mixes were picked by their estimated KL. * written as a file\n")
+		con.Printf("Nothing has been measured yet: these configurations were selected by their estimated KL " +
+			"cost. * written as a file\n")
 	}
 	choice := f.HealingChoice()
 	if best, ok := f.Best(); ok && choice == "" && best.Delta == "" {
 		for _, h := range f.Healed {
 			if h.Parent == best.ID && h.HeldOut != nil && best.HeldOut != nil {
-				con.Printf("%s stays as it was: healing did not improve it (KL %s, before %s)\n", best.ID, Small(h.HeldOut.KL.Value), Small(best.HeldOut.KL.Value))
+				con.Printf("%s is unchanged: healing did not improve it (KL %s, before %s)\n", best.ID, Small(h.HeldOut.KL.Value), Small(best.HeldOut.KL.Value))
 			}
 		}
 	}
@@ -153,7 +154,7 @@ func (con *Console) PrintFront(f front.Front) {
 	}
 	for _, p := range f.Points {
 		if p.Refined != nil {
-			con.Printf("%s was %v; baselines were not refined, unless they have the same mix\n", p.ID, p.Refined)
+			con.Printf("%s was %v; baselines were not refined, unless they have the same configuration\n", p.ID, p.Refined)
 		}
 		if p.Baseline != "" && (choice == "" || !p.Answer) {
 			con.Printf("%s is the baseline %s: the search found nothing better of this size\n", p.ID, p.Baseline)
@@ -165,7 +166,7 @@ func (con *Console) PrintFront(f front.Front) {
 		con.Printf("%s, in 16 bits: %s, NLL %.4f ± %.4f\n", f.DenseName(), Megabytes(f.DenseBytes), f.Dense.NLL.Value, f.Dense.NLL.Error)
 		if t := f.Dense.Task; t != nil {
 			model := strings.Replace(f.DenseName(), "original", "original model", 1)
-			con.Printf("task: %d questions, accuracy of the %s %s, by chance %.3f\n", t.Questions, model, t.Accuracy.Text(3), t.Chance)
+			con.Printf("task: %d questions, accuracy of the %s %s, random guessing %.3f\n", t.Questions, model, t.Accuracy.Text(3), t.Chance)
 			if t.AtChance() {
 				con.Printf("%s\n", strings.Replace(AtChance, "original model", model, 1))
 			}
@@ -173,7 +174,7 @@ func (con *Console) PrintFront(f front.Front) {
 	}
 	switch {
 	case f.Ended == payload.EndedQuick:
-		con.Printf("a quick run: nothing is measured on held-out text, nor searched\n")
+		con.Printf("this is a quick run: it has not searched or measured anything on held-out text\n")
 	case f.Partial:
 		con.Printf("the run has not finished; these are its results so far\n")
 	}
@@ -198,24 +199,26 @@ func (con *Console) PrintFront(f front.Front) {
 // says that the scores come from the search, compare that there are columns for the uniform
 // baseline.
 func (con *Console) printLegend(f front.Front, searched, compare bool) {
-	text, star := "held-out text", "the search's answer"
+	text, star := "held-out text", "the selected model"
 	if searched {
-		text = "the text of the search"
+		text = "the search text"
 	}
 	if len(f.Files) > 0 {
 		star = "written as a file"
 	}
-	decides := "It decides; lower is better."
+	decides := "Models are ranked by it; lower is better."
 	if f.Fitness != "" {
-		decides = "Lower is better, but " + f.Fitness.Name() + " decides."
+		decides = "Lower is better, but models are ranked by " + f.Fitness.Name() + "."
 	}
 	con.Printf("KL: how far the predictions are from the original's. %s NLL: the loss on the text.\n"+
 		"Both in nats per token, on %s. * %s\n", decides, text, star)
 	if compare {
-		con.Printf("UNIFORM: the same level everywhere, in as many bytes. GAIN: how much lower the NLL is than that\n")
+		con.Printf("UNIFORM: a model of the same size with one level for all units. GAIN: " +
+			"how much lower the NLL is than that model's\n")
 	}
 	if len(f.Healed) > 0 {
-		con.Printf("healed: the point above after fine-tuning, with what that adds to its size. GAIN: how much lower the NLL is than before\n")
+		con.Printf("healed: the point above after fine-tuning, including any bytes that it adds. GAIN: " +
+			"how much lower the NLL is than before\n")
 	}
 }
 
@@ -330,8 +333,9 @@ func (con *Console) printPresets(f front.Front) {
 	if f.Target == "" { // else below the other baselines
 		con.Printf("\n")
 	}
-	Table(con.Stdout, slices.Concat([]string{strings.ToUpper(runtime) + " PRESET"}, head, []string{"REPLACED BY"}, head, []string{">WHICH IS"}), rows)
-	con.Printf("These presets have %s's types with this run's rounding, which loses less than its own.\n\n", runtime)
+	Table(con.Stdout, slices.Concat([]string{strings.ToUpper(runtime) + " PRESET"}, head, []string{"REPLACED BY"}, head, []string{">COMPARISON"}), rows)
+	con.Printf("These presets use %s's quantization types with this run's quantization method, "+
+		"which loses less quality than the runtime's own.\n\n", runtime)
 }
 
 // PrintRows prints the short form of a front in a status.
@@ -349,7 +353,7 @@ func (con *Console) PrintRows(rows []payload.FrontRow) {
 		cells = append(cells, line)
 	}
 	Table(con.Stdout, append([]string{"POINT", ">SIZE", ">BITS/W"}, titles(">")...), cells)
-	con.Printf("on the text of the search; KL decides, lower is better\n")
+	con.Printf("measured on the search text; models are ranked by KL divergence, and lower is better\n")
 }
 
 // titles returns the heads of the objectives' columns, after a prefix.
@@ -367,7 +371,7 @@ func (con *Console) PrintShares(f front.Front) {
 	if m == nil {
 		return
 	}
-	weights, kl := 0.0, ">KL OF THE CACHE" // until the weights are measured
+	weights, kl := 0.0, ">KV CACHE KL" // until the weights are measured
 	if best, ok := f.Best(); ok && best.HeldOut != nil {
 		weights, kl = best.HeldOut.KL.Value, ">KL"
 	}
@@ -376,10 +380,10 @@ func (con *Console) PrintShares(f front.Front) {
 	case jobs.DeployableVLLM:
 		server, buffers = "VLLM SERVE", "without vLLM's buffers"
 	case jobs.DeployableMLX:
-		server, buffers = "MLX_LM.SERVER", buffers+" by an estimate"
+		server, buffers = "MLX_LM.SERVER", buffers+" (estimated)"
 	}
-	con.Printf("\nmemory  %s at %d tokens of context: weights at most %s, cache %s, %s\n", Megabytes(m.Memory), m.Context, Megabytes(m.WeightsBytes), Megabytes(m.CacheBytes), buffers)
-	con.Printf("        keys in %s and values in %s add %s to the KL, on a text of %d tokens\n", m.Keys, m.Values, Small(m.KL), m.Priced)
+	con.Printf("\nmemory  %s at %d tokens of context: weights at most %s, KV cache %s, %s\n", Megabytes(m.Memory), m.Context, Megabytes(m.WeightsBytes), Megabytes(m.CacheBytes), buffers)
+	con.Printf("        a KV cache with keys in %s and values in %s adds %s to the KL divergence, measured on %d tokens\n", m.Keys, m.Values, Small(m.KL), m.Priced)
 	var rows [][]string
 	for _, c := range m.Others {
 		rows = append(rows, []string{fmt.Sprint(c.Context), Small(weights + c.KL), c.Flags()})

@@ -23,7 +23,7 @@ func TestFrontBeforeScores(t *testing.T) {
 		}
 		var out bytes.Buffer
 		(&Console{Stdout: &out, Stderr: &out}).PrintFront(f)
-		if n := strings.Count(out.String(), "\nmix"); n < min(points, 10) || n > payload.FrontRows || !strings.Contains(out.String(), "None is measured yet") {
+		if n := strings.Count(out.String(), "\nmix"); n < min(points, 10) || n > payload.FrontRows || !strings.Contains(out.String(), "Nothing has been measured yet") {
 			t.Errorf("%d of %d points in\n%s", n, points, out.String())
 		}
 	}

@@ -64,12 +64,13 @@ func (con *Console) PrintNumbers(f front.Front) {
 	if f.Fitness.Max() {
 		better = "higher"
 	}
-	con.Printf("The search went by %s, of which %s is better. Its own numbers flatter what it chose (*), for each size.\n", name, better)
+	con.Printf("The search optimized %s (%s is better). For the models that it selected (*), "+
+		"the scores from the search are optimistic.\n", name, better)
 	for _, why := range f.Failures {
 		con.Printf("failed  %s\n", why)
 	}
 	if f.Failed > len(f.Failures) {
-		con.Printf("failed  %d evaluations in all: see evaluations.jsonl in the run's folder\n", f.Failed)
+		con.Printf("failed  %d evaluations in all: see evaluations.jsonl in the run directory\n", f.Failed)
 	}
 	con.Printf("\n")
 }

@@ -220,7 +220,7 @@ func (p *Progress) showFront(places []report.Place) {
 			return err
 		})
 	}
-	p.frame = p.bars.New(0, mpb.NopStyle(), mpb.BarPriority(1000), mpb.PrependDecorators(decor.Name("KL by size, on the text of the search")), mpb.BarBtmExtender(rows...))
+	p.frame = p.bars.New(0, mpb.NopStyle(), mpb.BarPriority(1000), mpb.PrependDecorators(decor.Name("KL by size, on the search text")), mpb.BarBtmExtender(rows...))
 }
 
 // plotWidth returns the width of a plot on a terminal, or a usual one elsewhere.

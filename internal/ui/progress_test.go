@@ -140,7 +140,7 @@ func TestWorthOfFiles(t *testing.T) {
 	st.Report = &payload.ReportResult{Front: []payload.FrontRow{{ID: "a"}, {ID: "b", HeldOut: heldOut}}}
 	p.Show(st)
 	p.Show(st)
-	want := "file    /m.gguf has a KL of 0.0123 ± 0.0004; measuring the baselines\n"
+	want := "file    /m.gguf has a KL divergence of 0.0123 ± 0.0004; measuring the baselines\n"
 	if got := out.String(); strings.Count(got, "file ") != 2 || !strings.Contains(got, want) {
 		t.Errorf("%q, want %q in it once", got, want)
 	}
@@ -156,7 +156,7 @@ func TestQuickSearch(t *testing.T) {
 		p.Report(toFile, "", 0, 0, "")
 		p.Show(st)
 		p.Show(st)
-		want := "prepare    begun\nprepare    done in 0.0s\nended   the search, since the answer is the table's\n"
+		want := "prepare    begun\nprepare    done in 0.0s\nended   the search finished because the answer is the table's\n"
 		if !strings.HasPrefix(out.String(), want) || strings.Count(out.String(), "ended") != 1 {
 			t.Errorf("%s: got\n%swant\n%s", phase, out.String(), want)
 		}

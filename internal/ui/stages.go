@@ -41,11 +41,11 @@ const (
 )
 
 var fileStages = []stage{
-	stageOpen:   {"opening", 2},
-	stageText:   {"the model writes its text", 60},
+	stageOpen:   {"opening the model", 2},
+	stageText:   {"generating calibration data", 60},
 	stageInputs: {"calibrating", 50},
-	stagePrices: {"pricing levels", 20},
-	stageLevels: {"building levels", 25},
+	stagePrices: {"estimating KL costs", 20},
+	stageLevels: {"compressing matrices", 25},
 	stageFile:   {"writing the file", 6},
 }
 
@@ -195,8 +195,8 @@ func busy(st payload.Status, activity string) bool {
 // moves.
 func (p *Progress) drawCheck(st payload.Status, trouble string) {
 	if _, counted := partOf(st.Pending); trouble != "" || progressNote(st.Pending) != "" {
-		does := map[string]string{"speed": "timing the files", "original": "the original answers"}[progressNote(st.Pending)]
-		p.Report(checking, "", 0, 0, cmp.Or(trouble, cmp.Or(does, "the file answers")+counted+" (--no-check leaves this out)"))
+		does := map[string]string{"speed": "measuring speed", "original": "prompting the original model"}[progressNote(st.Pending)]
+		p.Report(checking, "", 0, 0, cmp.Or(trouble, cmp.Or(does, "prompting the compressed model")+counted+" (--no-check skips this)"))
 	}
 	if st.Phase == payload.PhaseDone {
 		p.Finish(checking, "")
@@ -282,11 +282,11 @@ func refineStage(st payload.Status, now time.Time) (at int, part float64, note s
 	from, to, does := 0.45, 0.9, "refining"
 	switch what := progressNote(st.Pending); what {
 	case payload.NoteWriting:
-		from, to, does = 0, 0.1, what
+		from, to, does = 0, 0.1, fileStages[stageText].does
 	case payload.NoteGradients:
-		from, to, does = 0.1, 0.45, "refining: "+what
+		from, to, does = 0.1, 0.45, "refining: computing gradients"
 	case payload.NoteJudging:
-		from, to, does = 0.9, 1, "refining: "+what
+		from, to, does = 0.9, 1, "refining: comparing with the unrefined model"
 	}
 	if counted == "" || len(st.Refinings) == 0 {
 		return stageRefine, 0, ""
@@ -306,11 +306,11 @@ func (p *Progress) sayRefinings(st payload.Status) {
 		if r.Verdict != nil {
 			lines = append(lines, "refined "+r.String())
 		} else if r.Fits {
-			lines = append(lines, fmt.Sprintf("refine  %s again, on the %s tokens that fit in the time", r.ID, Count(r.Tokens)))
+			lines = append(lines, fmt.Sprintf("refine  refining %s again on %s tokens, as many as the time limit allows", r.ID, Count(r.Tokens)))
 		}
 	}
 	if st.NotRefined != "" {
-		lines = append(lines, "note    no further refining: "+st.NotRefined)
+		lines = append(lines, "note    refinement stopped: "+st.NotRefined)
 	}
 	p.sayOnce(lines)
 }
@@ -339,7 +339,7 @@ func healStage(h *payload.Healing) (at int, part float64, note string) {
 	note = fmt.Sprintf("healing, %d of %d steps", done, total)
 	if h.Mixes > 1 {
 		part = (1 + part) / float64(2*h.Mixes)
-		note += fmt.Sprintf(" of %d mixes", h.Mixes)
+		note += fmt.Sprintf(" for %d configurations", h.Mixes)
 	}
 	return stageHeal, part, note
 }
@@ -368,5 +368,5 @@ func (p *Progress) sayEnd(st payload.Status) {
 		return
 	}
 	p.ended = true
-	p.Say("ended   the search, since %s", payload.WhyEnded(st.Search.Ended))
+	p.Say("ended   the search finished because %s", payload.WhyEnded(st.Search.Ended))
 }

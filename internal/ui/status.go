@@ -51,11 +51,11 @@ func (p *Progress) sayFiles(st payload.Status) {
 		switch p.files[f.Path] = now; {
 		case was == now:
 		case !known:
-			p.Say("file    %s (%s) is ready; a better one will replace it", shown(f), Megabytes(f.Bytes))
+			p.Say("file    %s (%s) is ready to use; the run will replace it if it finds a better one", shown(f), Megabytes(f.Bytes))
 		case f.Refined > 0:
-			p.Say("file    %s has the refined weights now", shown(f))
+			p.Say("file    %s was updated with the refined weights", shown(f))
 		default:
-			p.Say("file    %s is a better mix now", shown(f))
+			p.Say("file    %s was updated with a better configuration", shown(f))
 		}
 	}
 }
@@ -92,7 +92,7 @@ func (p *Progress) sayExperts(e payload.Experts) {
 	p.experts = true
 	text := fmt.Sprintf("experts %d, calibrated on %d tokens each on average", e.All, e.Tokens/int64(e.All))
 	if e.Unread > 0 {
-		text += fmt.Sprintf("; no token reached %d of them: a longer or more varied --text would", e.Unread)
+		text += fmt.Sprintf("; %d of them received no tokens, so use a longer or more varied --text", e.Unread)
 	}
 	p.Say("%s", text)
 }
@@ -108,7 +108,7 @@ func (p *Progress) sayWorth(st payload.Status) {
 		at := slices.IndexFunc(st.Report.Front, func(r payload.FrontRow) bool { return r.ID == f.ID && r.HeldOut != nil })
 		if at >= 0 {
 			m := st.Report.Front[at].HeldOut
-			p.Say("file    %s has a KL of %s ± %s; measuring the baselines", shown(f), Small(m.KL), Small(m.KLErr))
+			p.Say("file    %s has a KL divergence of %s ± %s; measuring the baselines", shown(f), Small(m.KL), Small(m.KLErr))
 		}
 	}
 }
@@ -168,7 +168,7 @@ func trainingPrepared(t *payload.Training) string {
 	if t.Prepared == nil {
 		return ""
 	}
-	text := fmt.Sprintf("%s; %s trainable weights, %d examples, KL %.4f", t.Prepared.Model, Count(t.Prepared.Trainable), t.Prepared.Examples, t.Prepared.Before.KL)
+	text := fmt.Sprintf("%s; %s trainable parameters, %d examples, KL %.4f", t.Prepared.Model, Count(t.Prepared.Trainable), t.Prepared.Examples, t.Prepared.Before.KL)
 	if t.Prepared.Note != "" {
 		text += "; " + t.Prepared.Note
 	}

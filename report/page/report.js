@@ -26,7 +26,7 @@ const nameOf = run => names[runs.indexOf(run)];
 // What can be chosen: the models of all runs.
 const models = runs.flatMap(run => run.models.map(m => ({...m, run})));
 const files = m => m.kinds ? [] : (m.run.files ?? []).filter(f => f.id === m.id).map(f => f.path);
-const kind = m => m.kinds ? m.kinds.join(", ") : m.parent ? "healed" : files(m).length > 0 ? "file" : m.answer ? "answer" : "front";
+const kind = m => m.kinds ? m.kinds.join(", ") : m.parent ? "healed" : files(m).length > 0 ? "file" : m.answer ? "result" : "front";
 const described = m => files(m).join(", ") || kind(m);
 let chosen = models.find(m => m.run === runs[0] && m.id === runs[0].best) ?? models[0];
 
@@ -190,7 +190,7 @@ function drawLevels(width) {
   const outside = cells.filter(c => c.block === undefined);
   byId("outside").textContent = outside.map(c => `${c.part}: ${c.level}`).join(", ");
   const dropped = cells.some(c => c.value === undefined) ? "; empty: dropped" : "";
-  byId("levels-scale").replaceChildren(run.quantized ? scale(low.toFixed(1), high.toFixed(1), "bits per weight, by block" + dropped) : scale("0%", "100%", (run.sparse ? "sparsity" : "kept") + ", by block" + dropped));
+  byId("levels-scale").replaceChildren(run.quantized ? scale(low.toFixed(1), high.toFixed(1), "bits per weight, by layer" + dropped) : scale("0%", "100%", (run.sparse ? "sparsity" : "kept") + ", by layer" + dropped));
   return drawMap("What is kept of each part", cells.filter(c => c.block !== undefined), width, {domain: [low, high]});
 }
 
@@ -208,8 +208,8 @@ function drawCosts(width) {
     c.label = thousandths(c.value);
     c.light = Math.log(c.value / low) > 0.6 * Math.log(high / low);
   }
-  byId("costs-scale").replaceChildren(scale(thousandths(low), thousandths(high), "thousandths of KL, by block"));
-  return drawMap("Cost of each part", cells, width, {type: "log"});
+  byId("costs-scale").replaceChildren(scale(thousandths(low), thousandths(high), "estimated KL cost × 1000, by layer"));
+  return drawMap("Estimated KL cost of each part", cells, width, {type: "log"});
 }
 
 // drawSearch plots the evaluations of the search in the order in which it spent its tokens.
@@ -222,9 +222,9 @@ function drawSearch(width) {
   const best = [...d3.rollup(trials, list => d3.least(list, t => t.kl), t => `${runs.indexOf(t.run)} ${t.step}`).values()];
   const some = trials.filter((_, i) => i % Math.ceil(trials.length / 4000) === 0); // more would slow the page down
   const spent = shown.map(r => r.trials.at(-1)?.spent ?? 0);
-  byId("search-note").textContent = `${d3.sum(shown, r => r.trials.length)} evaluations with ${d3.format(",")(d3.sum(spent))} tokens, on the text of the search.` +
-    (run.target ? " A line joins the best of each step." : " The search may take the sizes in turn.") +
-    " Steps can have different windows of that text, so only points of one step compare; paretopress bench search draws the answers on held-out text.";
+  byId("search-note").textContent = `${d3.sum(shown, r => r.trials.length)} evaluations with ${d3.format(",")(d3.sum(spent))} tokens, on the search text.` +
+    (run.target ? " A line joins the best candidates of each step." : " The search may work on one size at a time.") +
+    " Steps may use different parts of that text, so only points from the same step are comparable. Use paretopress bench search to plot the results on held-out text.";
   byId("search-scale").replaceChildren(...!run.target ? [scale(...d3.extent(trials, t => t.bytes).map(size), "size")] : shown.length > 1 ? shown.map(runItem) : []);
   const {y, axis} = logarithmic(trials.map(t => t.kl));
   return Plot.plot({
@@ -245,15 +245,15 @@ function verdict() {
   const {kl, bytes, bits} = chosen;
   let text = `${files(chosen).length > 0 ? files(chosen).join(", ") + ": " : ""}${size(bytes)}, ${bits.toFixed(2)} bits per weight, ${Math.round(100 * bytes / chosen.run.dense_bytes)} % of the ${chosen.run.dense_name ?? "original"} in 16 bits: KL ${mean(kl)}`;
   if (chosen.name) text = `${chosen.name}: ${text}`;
-  text += `${chosen.searched ? " on the text of the search" : ""}, which is ${chosen.closeness}.`;
+  text += `${chosen.searched ? " on the search text" : ""}, which is ${chosen.closeness}.`;
   const fitness = chosen.run.fitness?.replace(/^max:/, "");
-  if (chosen.numbers?.[fitness] !== undefined) text += ` Its ${fitness}, which the search went by, is ${+chosen.numbers[fitness].toPrecision(5)}.`;
+  if (chosen.numbers?.[fitness] !== undefined) text += ` Its ${fitness}, which the search optimized, is ${+chosen.numbers[fitness].toPrecision(5)}.`;
   if (!chosen.searched) text += ` Its perplexity is ${Math.exp(chosen.nll.value).toFixed(3)}${chosen.run.original ? `, the ${chosen.run.dense_name ?? "original"}'s ${Math.exp(chosen.run.original.nll.value).toFixed(3)}` : ""}.`;
   if (chosen.speed) text += ` It generates about ${rate(chosen.speed)} on ${chosen.run.device ?? "the run's device"}${chosen.run.dense_speed ? `, the ${chosen.run.dense_name ?? "original"} ${rate(chosen.run.dense_speed)}` : ""}.`;
   const timing = chosen.run.files?.find(f => f.id === chosen.id)?.timing;
   if (timing) text += ` The file was measured at ${rate(timing.tokens_per_s)} on ${timing.device === chosen.run.device ? "that device" : timing.device}${timing.busy ? ", while the machine was busy" : ""}.`;
   if (chosen.same_top !== undefined) {
-    text += ` The most likely token is the same at ${(100 * chosen.same_top).toFixed(1)} % of positions; half of them have a KL below ${number(chosen.kl_median)}, 99 % below ${number(chosen.kl_p99)}.`;
+    text += ` The most likely token is the same at ${(100 * chosen.same_top).toFixed(1)} % of positions; half of all positions have a KL divergence below ${number(chosen.kl_median)}, 99 % below ${number(chosen.kl_p99)}.`;
   }
   return chosen.worth ? `${text} ${chosen.worth}` : text;
 }
@@ -263,8 +263,8 @@ function drawTable() {
   const several = runs.length > 1;
   const own = [...new Set(models.flatMap(m => Object.keys(m.numbers ?? {})))];
   const numbers = of => own.map(name => of?.[name] === undefined ? "" : String(+of[name].toPrecision(5)));
-  const head = ["model", "size", ...own, "KL", "NLL", "perplexity", "same token", "bits per weight", ...timed ? ["speed"] : [], "which is", "kind", ...several ? ["run"] : []];
-  const alignment = i => i === 0 ? "id" : i >= head.indexOf("which is") ? "text" : "";
+  const head = ["model", "size", ...own, "KL", "NLL", "perplexity", "same top token", "bits per weight", ...timed ? ["speed"] : [], "quality", "kind", ...several ? ["run"] : []];
+  const alignment = i => i === 0 ? "id" : i >= head.indexOf("quality") ? "text" : "";
   const rows = models.map(m => {
     const button = element("button", {type: "button", onclick: () => choose(m)}, m.id);
     const cells = [button, size(m.bytes), ...numbers(m.numbers), mean(m.kl), mean(m.nll), perplexity(m.nll), m.same_top === undefined ? "" : (100 * m.same_top).toFixed(1) + " %", m.bits.toFixed(3), ...timed ? [m.speed ? rate(m.speed) : ""] : [], m.closeness.replace(/ (to|from) the original$/, ""), described(m), ...several ? [nameOf(m.run)] : []];
@@ -297,7 +297,7 @@ function drawChecks() {
   const checked = runs.flatMap(run => run.files ?? []).filter(f => f.check);
   byId("checks-section").hidden = checked.length === 0;
   byId("checks").replaceChildren(...checked.flatMap(({path, check}) => [
-    element("p", {}, element("strong", {}, `${path} ${check.verdict}`), `, by ${check.runtime}.`),
+    element("p", {}, element("strong", {}, `${path} ${check.verdict}`), `, checked with ${check.runtime}.`),
     element("dl", {}, ...check.lines.flatMap(([label, text]) => [element("dt", {}, label), element("dd", {}, text)])),
   ]));
 }
@@ -347,7 +347,7 @@ function summary() {
   const found = models.filter(m => !m.kinds), [smallest, biggest] = d3.extent(found, m => m.bytes);
   return (found.length === 1 ? "A compressed model" : `${found.length} compressed models`) +
     (size(smallest) !== size(biggest) ? ` from ${size(smallest)} to ${size(biggest)}` : ` of ${size(smallest)}`) +
-    `; ${[...new Set(runs.map(run => `the ${run.dense_name ?? "original"} has ${size(run.dense_bytes)}`))].join(", ")}.` + (runs.some(run => run.partial) ? " A run has not finished." : "");
+    `; ${[...new Set(runs.map(run => `the ${run.dense_name ?? "original"} takes ${size(run.dense_bytes)}`))].join(", ")}.` + (runs.some(run => run.partial) ? " A run has not finished." : "");
 }
 
 drawChecks();

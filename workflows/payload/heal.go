@@ -78,7 +78,7 @@ type Healing struct {
 // String says how many points, or mixes to be compared, have been healed.
 func (h Healing) String() string {
 	if h.Mixes > 1 {
-		return fmt.Sprintf("%d mixes, %d steps each, %d done", h.Mixes, h.Steps, h.Done)
+		return fmt.Sprintf("%d configurations, %d steps each, %d done", h.Mixes, h.Steps, h.Done)
 	}
 	return fmt.Sprintf("%d of %d points", h.Done, h.Total)
 }

@@ -46,11 +46,11 @@ func (r Refining) String() string {
 	case v == nil:
 		return text
 	case v.Failed != "":
-		return text + " has failed, and the mix stays as it was: " + v.Failed
+		return text + " failed, so the model is unchanged: " + v.Failed
 	case v.Better():
-		return fmt.Sprintf("%s has a KL %.0f %% below the first rounding's, on the windows of the search", text, 100*(1-v.After/v.Before))
+		return fmt.Sprintf("%s: KL divergence is %.0f %% lower than before refinement, on the search text", text, 100*(1-v.After/v.Before))
 	default:
-		return fmt.Sprintf("%s has a KL of %.3g, so the first rounding stays, with %.3g", text, v.After, v.Before)
+		return fmt.Sprintf("%s: KL divergence is %.3g, so the unrefined model (%.3g) is kept", text, v.After, v.Before)
 	}
 }
 

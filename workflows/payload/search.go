@@ -69,8 +69,14 @@ func WhyEnded(reason string) string {
 	switch reason {
 	case "":
 		return EndedBudget
+	case EndedSmallBudget:
+		return "the budget is too small to compare candidates, so the result was selected by estimated KL cost"
+	case EndedTime:
+		return "the time limit was reached"
+	case EndedQuick:
+		return "only the initial result was requested"
 	case EndedPrices:
-		return "no other mix of types is expected to be better"
+		return "no other configuration is expected to be better"
 	}
 	return reason
 }

@@ -17,7 +17,7 @@ func TestProgressOfSearch(t *testing.T) {
 	require.Equal(t, "20 %, 20 of 100 seconds, "+note, s.Line(1<<40))
 
 	s.Take(AdvanceResult{Candidates: 7, Ended: EndedTime}, 130*time.Second) // of an older worker
-	require.Equal(t, "100 %, 100 of 100 seconds, 320 candidates, generation 0; "+EndedTime, s.Line(1000))
+	require.Equal(t, "100 %, 100 of 100 seconds, 320 candidates, generation 0; the time limit was reached", s.Line(1000))
 }
 
 func TestRowWithoutScores(t *testing.T) {

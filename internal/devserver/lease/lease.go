@@ -13,7 +13,7 @@ import (
 )
 
 // ErrInUse is wrapped by the error of [Acquire] when another process serves the folder.
-var ErrInUse = fault.Mark(fault.ErrUnavailable, errors.New("data folder in use"))
+var ErrInUse = fault.Mark(fault.ErrUnavailable, errors.New("data directory in use"))
 
 // Info holds the addresses of the server of a data folder.
 type Info struct {
