@@ -1,7 +1,9 @@
-// Package device says how fast a device computes each type of ggml, and so how fast it runs any mix of
-// them. The time of a token is a sum over the matrices that it reads, like the bytes of a file.
+// Package device describes how fast a device computes each ggml quantization type, and predicts the
+// speed of any combination of types. The time per token is a sum over the matrices that are read
+// for the token.
 //
-// Package evalworker/evaluator/llama measures such a table, and package search picks mixes by it.
+// Package evalworker/evaluator/llama measures these speeds, and package search uses them to choose
+// configurations.
 package device
 
 import (
@@ -141,26 +143,26 @@ func (t *Table) complete() {
 // check returns an error for times that no device has.
 func (t Table) check() error {
 	if _, ok := t.Types[Dense]; !ok {
-		return errors.New("it has no time of type " + Dense)
+		return errors.New("it has no timing for type " + Dense)
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.Types)) {
 		if r := t.Types[name]; !(min(r.Decode, r.Prefill) > 0 && max(r.Decode, r.Prefill) < 1e6) || strings.ContainsAny(name, ",=") {
-			return fmt.Errorf("type %q takes %v and %v picoseconds a weight", name, r.Decode, r.Prefill)
+			return fmt.Errorf("type %q takes %v and %v picoseconds per weight", name, r.Decode, r.Prefill)
 		}
 	}
 	if r := t.Block; !(min(r.Decode, r.Prefill) >= 0 && max(r.Decode, r.Prefill) < 1e10) {
-		return fmt.Errorf("a block takes %v and %v nanoseconds", r.Decode, r.Prefill)
+		return fmt.Errorf("a layer takes %v and %v nanoseconds", r.Decode, r.Prefill)
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.Cache)) {
 		if ps := t.Cache[name]; !(ps > 0 && ps < 1e6) || strings.ContainsAny(name, ",=") {
-			return fmt.Errorf("a cache of type %q takes %v picoseconds a number", name, ps)
+			return fmt.Errorf("a KV cache of type %q takes %v picoseconds per value", name, ps)
 		}
 	}
 	switch {
 	case t.CPU == nil && t.CardBytes == 0:
 		return nil
 	case t.CPU == nil || t.CardBytes <= 0 || t.CPU.CPU != nil:
-		return errors.New("a card needs both its memory, card_bytes, and the table of the processor, cpu")
+		return errors.New("a GPU needs both card_bytes (its memory) and cpu (the timings of the CPU)")
 	}
 	return t.CPU.check()
 }
