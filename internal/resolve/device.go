@@ -84,7 +84,7 @@ func (rs *Resolver) processorTable(ctx context.Context, c model.Config, threads 
 }
 
 // BusyNote is said of a table whose measurement was disturbed.
-const BusyNote = "the machine was busy while types were timed, so their speeds are too low, and with several threads their order may be wrong"
+const BusyNote = "the machine was busy while the quantization types were timed, so their speeds are too low, and with several threads their ranking may be wrong"
 
 // BitsOfName returns the bits of a weight in a type of a device's table.
 func BitsOfName(kind string) float64 {
