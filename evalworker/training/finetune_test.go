@@ -375,7 +375,7 @@ func TestFinetuneRefused(t *testing.T) {
 		"free":        {func(j *jobs.Training) { j.Support = "free" }, "--size"},
 		"size":        {func(j *jobs.Training) { j.Size = "1MB" }, "--support"},
 		"no size":     {func(j *jobs.Training) { j.Support, j.Size = "free", "big" }, `"big"`},
-		"low rank":    {func(j *jobs.Training) { j.Support, j.Size, j.Method = "free", "1MB", "lora" }, "lora has no support"},
+		"low rank":    {func(j *jobs.Training) { j.Support, j.Size, j.Method = "free", "1MB", "lora" }, "lora does not select individual weights"},
 		"no scales": {func(j *jobs.Training) {
 			j.Method, j.Density, j.Config = "scales", 0, trainingtest.Levels(t, "magnitude-0.50")
 		}, "has a level with scales"},

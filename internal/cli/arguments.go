@@ -101,7 +101,7 @@ func (a *arguments) addFile(s *session, command string) error {
 			continue
 		}
 		if at := slices.IndexFunc(file.Settings, func(o resolve.Setting) bool { return o.Key == "target" || o.Key == "write" }); size && at >= 0 {
-			return fault.Usage("%s:%d: %s and %s are the same; give one of them", file.Name, set.Line, set.Key, file.Settings[at].Key)
+			return fault.Usage("%s:%d: %s and %s both set the target size; give only one of them", file.Name, set.Line, set.Key, file.Settings[at].Key)
 		}
 		a.add(set.Key, set.Text(f.Value.Type()), func(why error) error { return file.Invalid(set, f.Value.Type(), why) })
 	}

@@ -25,15 +25,17 @@ import (
 func (s *session) bankCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bank",
-		Short: "Build, import, list, verify and remove banks of levels, and explain levels",
+		Short: "Manage banks, the on-disk caches of compressed matrices",
 		Args:  exactArgs(0, ""),
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	build := &cobra.Command{
 		Use:   "build",
 		Short: "Build the bank that a run would need, in this process and without a server",
-		Long: `Build calibrates the model and stores every level of every unit of a space. Levels that are there already are
-not built again, and a run of the same model, text and space finds them all.`,
+		Long: `Build calibrates the model and fills its bank, the on-disk cache of compressed matrices. It stores every
+unit (a part of the model, usually one matrix) at every level (a way to compress it) of the search space.
+Levels that already exist are not built again. Later runs with the same model, calibration data and search
+space reuse them.`,
 		Args: exactArgs(0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error { return s.bankBuild(cmd.Context(), cmd.Flags()) },
 	}
@@ -44,7 +46,7 @@ not built again, and a run of the same model, text and space finds them all.`,
 		build.Flags().Lookup(unused).Hidden = true
 	}
 	cmd.AddCommand(build, s.bankImportCommand(), s.surveyCommand(),
-		&cobra.Command{Use: "ls [BANK]", Short: "List the banks with their sizes, or the units and levels of one", Args: cobra.ArbitraryArgs,
+		&cobra.Command{Use: "ls [BANK]", Short: "List the banks with their sizes, or the units and levels of one bank", Args: cobra.ArbitraryArgs,
 			RunE: func(_ *cobra.Command, args []string) error {
 				switch {
 				case len(args) == 0:
@@ -55,11 +57,11 @@ not built again, and a run of the same model, text and space finds them all.`,
 				return s.bankList(s.resolver.FindBank(args[0]))
 			}},
 		s.bankRemoveCommand(),
-		&cobra.Command{Use: "verify BANK", Short: "Check every byte of a bank against its digests", Args: exactArgs(1, "the folder of a bank"),
+		&cobra.Command{Use: "verify BANK", Short: "Verify the contents of a bank against its checksums", Args: exactArgs(1, "the directory of a bank"),
 			RunE: func(cmd *cobra.Command, args []string) error {
 				return s.bankVerify(cmd.Context(), s.resolver.FindBank(args[0]))
 			}},
-		&cobra.Command{Use: "levels", Short: "Explain the levels that units can have: their size, needs and runtimes", Args: exactArgs(0, ""),
+		&cobra.Command{Use: "levels", Short: "List the levels (ways to compress a matrix) with their sizes, requirements and runtimes", Args: exactArgs(0, ""),
 			RunE: func(*cobra.Command, []string) error { return s.bankLevels() }},
 	)
 	return cmd
@@ -125,7 +127,7 @@ func (s *session) bankBuild(ctx context.Context, flags *pflag.FlagSet) error {
 		return s.PrintJSON(map[string]any{"bank": prepared.BankDir, "id": prepared.BankID, "units": sum.Units, "levels": sum.Levels, "bytes": sum.Bytes, "reused": sum.Reused})
 	}
 	if prepared.BankDir == "" {
-		s.Printf("this space needs no bank: its levels are made on the fly\n")
+		s.Printf("this search space needs no bank: its levels are computed on the fly\n")
 		return nil
 	}
 	s.Printf("bank    %s\nbuilt   %d levels of %d units, %s\n", prepared.BankDir, sum.Levels, sum.Units, ui.Megabytes(sum.Bytes))
@@ -216,7 +218,8 @@ func (s *session) bankLevels() error {
 		rows = append(rows, []string{r.Level, fmt.Sprintf("%.3f", r.Bits), r.Needs, cmp.Or(r.Loaded, "as 16 bits"), r.Does})
 	}
 	ui.Table(s.Stdout, []string{"LEVEL", ">BITS/WEIGHT", "NEEDS", "LOADED BY", "WHAT IT IS"}, rows)
-	s.Printf("bits per weight of a matrix of 4096 x 4096, in attention for 8 KV heads; names take other numbers; levels that need their inputs come from a bank\n")
+	s.Printf("Bits per weight are for a 4096 x 4096 matrix, and for attention with 8 KV heads.\nThe numbers in the " +
+		"names are examples. Levels that need calibration data are read from a bank.\n")
 	return nil
 }
 
@@ -239,6 +242,6 @@ func (s *session) bankVerify(ctx context.Context, dir string) error {
 	if s.JSON {
 		return s.PrintJSON(map[string]any{"bank": dir, "id": b.Header().ID(), "bytes": checked, "ok": true})
 	}
-	s.Printf("%s: %s checked, every digest is right\n", dir, ui.Megabytes(checked))
+	s.Printf("%s: %s checked, all checksums match\n", dir, ui.Megabytes(checked))
 	return nil
 }

@@ -22,20 +22,23 @@ func (s *session) bankImportCommand() *cobra.Command {
 	var in importFlags
 	cmd := &cobra.Command{
 		Use:   "import FILE…",
-		Short: "Make a bank of matrices that other tools have compressed",
-		Long: `Import stores the matrices of files as levels of a model. run --import NAME then chooses among them, and eval
-and export take them with --bank NAME.
+		Short: "Create a bank from matrices that other tools have compressed",
+		Long: `Import stores matrices that other tools have compressed in a new bank. Each becomes a level, that is, one of
+the versions of that matrix that a search can choose. Use the bank with run --import NAME, or with --bank
+NAME in eval and export.
 
-Of a GGUF file of the same model, such as hf:owner/name/file.gguf, each quantized matrix becomes a level.
+FILE can be a GGUF file of the same model, such as hf:owner/name/file.gguf. Each of its quantized matrices
+becomes a level.
 
-A safetensors file, or a folder of them, has tensors named MODULE/LEVEL in F16 or BF16, and in its metadata the
-bytes of each under the same name. A level that is an integer is that integer in EvoPress's files of levels.`,
+FILE can also be a safetensors file or a directory of them. The tensors must be in F16 or BF16 and be named
+MODULE/LEVEL, and the metadata must give each tensor's compressed size in bytes under the same name. If
+LEVEL is an integer, EvoPress configuration files can refer to the level by that integer.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) == 0:
 				return fault.Usage("%s takes GGUF or safetensors files", cmd.CommandPath())
 			case len(args) > 1 && in.name == "":
-				return fault.BadSetting("name", "several files need one for their bank")
+				return fault.BadSetting("name", "the bank needs a name when you import several files")
 			}
 			return nil
 		},
@@ -44,8 +47,10 @@ bytes of each under the same name. A level that is an integer is that integer in
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(&in.model, "model", jobs.Builtin, modelUsage)
-	f.StringVar(&in.name, "name", "", "name of the new bank: letters, digits, - and _ (default: that of the only file)")
-	f.StringVar(&in.folder, "bank", "", "folder for banks, as run takes it (default: banks in the data folder)")
+	f.StringVar(&in.name, "name", "", "`name` of the new bank, made of letters, digits, - and _ (default: the "+
+		"file's name, if there is only one file)")
+	f.StringVar(&in.folder, "bank", "", "`directory` for banks, which cache compressed matrices and their estimated "+
+		"KL costs for later runs (default: banks/ in the data directory)")
 	return cmd
 }
 
@@ -81,7 +86,7 @@ func (s *session) bankImport(ctx context.Context, in importFlags, paths []string
 	if s.JSON {
 		return s.PrintJSON(res)
 	}
-	s.Printf("bank    %s\nlevels  %d of %d matrices, %s; run --import %s chooses among them\n",
+	s.Printf("bank    %s\nlevels  %d of %d matrices, %s; use them with run --import %s\n",
 		res.Bank, res.Levels, res.Units, ui.Megabytes(res.Bytes), res.Name)
 	return nil
 }

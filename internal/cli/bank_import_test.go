@@ -40,12 +40,12 @@ func TestBankImport(t *testing.T) {
 		"has no import other": {"--import", "other"},
 		"needs --import":      {"--import-only"},
 		"given twice":         {"--import", "tiny,tiny"},
-		"without --fold auto": {"--import", "tiny", "--rotate"},
+		"with --fold auto":    {"--import", "tiny", "--rotate"},
 		"--heal would":        {"--import", "tiny", "--heal", "best"},
-		"mlx loads no":        {"--import", "tiny", "--deployable", "mlx"},
-		"by their bytes":      {"--import", "tiny", "--space", "sparsity"},
+		"written for mlx":     {"--import", "tiny", "--deployable", "mlx"},
+		"only be searched in": {"--import", "tiny", "--space", "sparsity"},
 		"--types and --bits":  {"--import", "tiny", "--import-only", "--types", "q8_0"},
-		"stay as they are":    {"--import", "tiny", "--import-only", "--bpw", "15", "--refine", "64"},
+		"cannot be refined":   {"--import", "tiny", "--import-only", "--bpw", "15", "--refine", "64"},
 	} {
 		r := call(t, env, on(append([]string{"run", "--dry-run"}, args...)...)...)
 		require.Equal(t, 2, r.code, r.err)

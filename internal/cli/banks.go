@@ -131,10 +131,12 @@ func (s *session) bankRemoveCommand() *cobra.Command {
 	var unused bool
 	cmd := &cobra.Command{
 		Use: "rm BANK…", Short: "Remove banks that no unfinished run needs",
-		Long: `Rm removes banks by the names that bank ls prints, or by the beginning of these. Banks that unfinished runs
-need stay. Finished runs, also those of --quick, keep their files and figures. To export or evaluate a point of
-theirs, or to go on with them, its levels are built again, which takes as long as it did. Imported levels
-cannot be built: their banks go only by name.`,
+		Long: `Rm removes banks. Give the names that bank ls prints, or a unique prefix of each. A bank that an unfinished
+run needs is never removed.
+
+Finished runs, including --quick runs, keep their files and results. If you later export, evaluate or resume
+such a run, the levels that it needs are rebuilt, which takes as long as it did the first time. Imported
+banks cannot be rebuilt, so they are removed only if you name them.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if unused == (len(args) > 0) {
 				return fault.Usage("%s takes the names of banks, or --unused", cmd.CommandPath())
@@ -167,7 +169,7 @@ func (s *session) removeBanks(names []string) error {
 		case len(found) > 1:
 			return fault.Usage("%d banks have names that begin with %q", len(found), name)
 		case len(found[0].Unfinished) > 0:
-			return fault.Usage("bank %s is needed by %s, which has not finished: to give it up, paretopress jobs rm %s", name, found[0].Unfinished[0], found[0].Unfinished[0])
+			return fault.Usage("bank %s is needed by %s, which has not finished; to abandon that run, use: paretopress jobs rm %s", name, found[0].Unfinished[0], found[0].Unfinished[0])
 		}
 		remove = append(remove, found[0])
 	}
@@ -181,7 +183,7 @@ func (s *session) removeBanks(names []string) error {
 		if !b.Imported {
 			runs = append(runs, b.Runs...)
 		} else if len(b.Runs) > 0 {
-			s.Say("export, eval and --resume of %s need %s imported again", strings.Join(b.Runs, ", "), filepath.Base(b.Bank))
+			s.Say("before you can export, evaluate or resume %s, you have to import %s again", strings.Join(b.Runs, ", "), filepath.Base(b.Bank))
 		}
 	}
 	if s.JSON {
@@ -189,7 +191,7 @@ func (s *session) removeBanks(names []string) error {
 	}
 	s.Printf("%d banks removed, %s freed\n", len(remove), ui.Megabytes(freed))
 	if len(runs) > 0 {
-		s.Say("export, eval and --resume build again what they need of %s", strings.Join(runs, ", "))
+		s.Say("the missing levels will be rebuilt if you export, evaluate or resume %s", strings.Join(runs, ", "))
 	}
 	return nil
 }

@@ -38,24 +38,25 @@ func (s *session) benchCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure how fast this machine evaluates a model",
-		Long: `Bench measures how fast this machine is, in exact and in fast numerics:
+		Long: `Bench measures the speed of this machine, with both exact and fast numerics. It reports:
 
-  - the peak rate of multiply-adds in registers, and what products of the model's shapes reach of it
-  - tokens per second for the original model, for one candidate with its KL divergence, for candidates one by
-    one without any cache, and for the offspring of one parent together
-  - memory
+  - the CPU's peak multiply-add rate, and how much of it the model's matrix multiplications reach
+  - tokens per second when evaluating the original model, one candidate with its KL divergence, several
+    candidates without any cache, and a batch of candidates that share a parent
+  - memory use
 
-It also lists the installations of llama.cpp, with their devices and how fast these score the model. For a model
-that only llama.cpp knows, that is all.
+It also lists the llama.cpp installations that it finds, their devices, and how fast each device evaluates
+the model. If the built-in engine does not support the model, only this list is printed.
 
-With --types it measures instead how fast llama.cpp generates and reads tokens in each type of weights, for the
-shapes of --model or of a usual one. run --speed takes that into account; on another machine, --json writes the
-file for run --device.`,
+With --types, bench instead measures llama.cpp's generation and prompt processing speed for each
+quantization type, using the matrix shapes of --model or of a typical model. run --speed relies on these
+measurements. To optimize a model for another machine, run bench --types --json there, save the output in a
+file, and pass that file to run --device.`,
 		Args: exactArgs(0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case cmd.Flags().Changed("threads") && (threads < 1 || !types):
-				return fault.BadSetting("threads", "%d, want at least 1, and --types", threads)
+				return fault.BadSetting("threads", "%d, want at least 1; this flag also needs --types", threads)
 			case types && cmd.Flags().Changed("model"):
 				return s.benchTypes(cmd.Context(), o.model, threads)
 			case types:
@@ -67,13 +68,13 @@ file for run --device.`,
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(&o.model, "model", jobs.Builtin, modelUsage)
-	f.BoolVar(&types, "types", false, "measure the speed of each type of ggml in llama.cpp")
-	f.IntVar(&threads, "threads", 0, "threads of llama.cpp for --types (default: one for each core, as llama.cpp takes)")
-	f.StringVar(&o.text, "text", "", "text file (default: that of the builtin model)")
-	f.IntVar(&o.seqLen, "seq-len", 512, "tokens per window")
-	f.IntVar(&o.windows, "windows", 4, "windows to score a candidate on")
-	f.IntVar(&o.offspring, "offspring", 16, "candidates to score together")
-	f.Float64Var(&o.seconds, "seconds", 1, "minimum duration of each measurement")
+	f.BoolVar(&types, "types", false, "measure llama.cpp's speed for each quantization type")
+	f.IntVar(&threads, "threads", 0, "number of llama.cpp threads for --types (default: one per core, as in llama.cpp)")
+	f.StringVar(&o.text, "text", "", "`file` with the evaluation text (default: the text of the built-in model)")
+	f.IntVar(&o.seqLen, "seq-len", 512, "length in tokens of the windows that the text is split into")
+	f.IntVar(&o.windows, "windows", 4, "number of text windows to evaluate each candidate on")
+	f.IntVar(&o.offspring, "offspring", 16, "number of candidates to evaluate in one batch")
+	f.Float64Var(&o.seconds, "seconds", 1, "minimum duration of each measurement in seconds")
 	memoryFlags(f, &s.resolver.Cache)
 	s.llamaFlag(f)
 	cmd.AddCommand(s.benchSearchCommand())
@@ -222,11 +223,11 @@ func (s *session) printBench(r benchReport) {
 	add("candidates one by one, no cache", func(n benchNumerics) string { return fmt.Sprintf("%.0f", n.Alone) })
 	add(fmt.Sprintf("%d offspring together", r.Offspring), func(n benchNumerics) string { return fmt.Sprintf("%.0f", n.Shared) })
 	if first.Resident > 0 { // not every system says it
-		add("resident memory then", func(n benchNumerics) string { return ui.Megabytes(n.Resident) })
+		add("resident memory without cache", func(n benchNumerics) string { return ui.Megabytes(n.Resident) })
 	}
 	add(fmt.Sprintf("decoding %s of a %s", first.Level, role(first.Unit)), func(n benchNumerics) string { return fmt.Sprintf("%.2f ms", 1e3*n.Decode) })
 	ui.Table(s.Stdout, heads, rows)
-	s.Printf("peak memory of all this: %s\n", ui.Megabytes(r.PeakRSS))
+	s.Printf("peak memory of the benchmark: %s\n", ui.Megabytes(r.PeakRSS))
 }
 
 // residentMemory returns the resident memory of this process in bytes, or 0 if the system does not

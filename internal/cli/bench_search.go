@@ -24,12 +24,14 @@ func (s *session) benchSearchCommand() *cobra.Command {
 	var plot, csv string
 	cmd := &cobra.Command{
 		Use:   "search",
-		Short: "Compare search methods at equal numbers of tokens",
-		Long: `Search runs the search of a job with each method and several seeds. It prints the KL divergence of the answers
-on held-out text within an eighth, a quarter, a half and all of the budget, as means with standard errors over
-the seeds, beside the baselines of their size. Levels and their prices are made once, before the clock starts.
---schedule, --offspring and the other settings of evolution go to evopress. Without --target it searches at 2.5
-bits per weight.`,
+		Short: "Compare search methods at equal token budgets",
+		Long: `Search runs the same search with each method and several seeds. For each method it prints the KL divergence,
+on held-out text, of the model selected after an eighth, a quarter, a half and all of the budget. The
+figures are means over the seeds with standard errors, shown next to baselines of the same size. The levels
+and their estimated KL costs are computed once, before timing starts.
+
+--schedule, --offspring and the other flags for evolutionary search apply to evopress. The default --target
+is 2.5 bits per weight.`,
 		Example: `  paretopress bench search
   paretopress bench search --model model.gguf --text corpus.txt --target bpw=3 --budget 200k --plot curves.pdf --csv curves.csv`,
 		Args: exactArgs(0, ""),
@@ -39,11 +41,11 @@ bits per weight.`,
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringSliceVar(&b.Methods, "methods", benchMethods, "methods to compare")
-	f.IntVar(&b.Seeds, "seeds", 3, "number of seeds")
-	f.IntVar(&b.HeldOut, "held-out-windows", 24, "windows to measure the answers on")
-	f.StringVar(&plot, "plot", "", "file for a plot: .svg, .png or .pdf")
-	f.StringVar(&csv, "csv", "", "CSV file to write: the answers of every seed, and the baselines")
+	f.StringSliceVar(&b.Methods, "methods", benchMethods, "search methods to compare")
+	f.IntVar(&b.Seeds, "seeds", 3, "number of seeds to run each method with")
+	f.IntVar(&b.HeldOut, "held-out-windows", 24, "number of held-out text windows to evaluate the results on")
+	f.StringVar(&plot, "plot", "", "write a plot to this .svg, .png or .pdf `file`")
+	f.StringVar(&csv, "csv", "", "write the results of every seed and the baselines to this CSV `file`")
 	jobFlags(f, &jobs.Run{})
 	s.limitFlags(f)
 	return cmd

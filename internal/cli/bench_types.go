@@ -19,7 +19,7 @@ import (
 // benchTypes measures and prints the speed of each type. ref is the model whose shapes count, or empty.
 func (s *session) benchTypes(ctx context.Context, ref string, threads int) (err error) {
 	threads = cmp.Or(threads, resolve.LlamaThreads())
-	c, name := resolve.UsualModel, "a model of a billion weights"
+	c, name := resolve.UsualModel, "a model with a billion parameters"
 	var ck *model.Checkpoint
 	if ref != "" {
 		if ck, err = s.resolver.OpenAny(ctx, ref); err != nil {
@@ -50,17 +50,17 @@ func (s *session) benchTypes(ctx context.Context, ref string, threads int) (err 
 			return err
 		}
 		bits := resolve.BitsOfModel(ck)
-		add("the file, by its types", bits, speed.OfTypes(t, c, typesOf(ck)))
+		add("the file, estimated", bits, speed.OfTypes(t, c, typesOf(ck)))
 		add("the file, measured", bits, measured)
 	}
 	ui.Table(s.Stdout, []string{"TYPE", ">BITS/W", ">DECODE", ">PREFILL"}, rows)
-	s.Printf("%s with all weights in one type, by %s on %s\n", name, t.Runtime, t)
+	s.Printf("speeds are for %s with all weights in one quantization type, measured with %s on %s\n", name, t.Runtime, t)
 	if dense := t.Cache[device.Dense]; dense > 0 {
 		var parts []string
 		for _, kind := range slices.SortedFunc(maps.Keys(t.Cache), func(a, b string) int { return cmp.Compare(t.Cache[a], t.Cache[b]) }) {
 			parts = append(parts, fmt.Sprintf("%s %.1f", kind, t.Cache[kind]/dense))
 		}
-		s.Printf("time of attention by the type of the cache: %s\n", strings.Join(parts, ", "))
+		s.Printf("relative attention time for each KV cache type: %s\n", strings.Join(parts, ", "))
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (s *session) bringRun(cmd *cobra.Command, args []string) error {
 	case errors.Is(err, fs.ErrNotExist) && cmd.Name() != "front":
 		return fmt.Errorf("%s has no result yet; see: paretopress jobs show %[1]s%s", args[0], s.launcher.ServerFlags())
 	case err == nil && result.Partial && result.Ended != payload.EndedQuick && cmd.Name() != "front":
-		s.launcher.NoteOfRun(fmt.Sprintf("%s is not done, and this is its best so far; see: paretopress jobs show %[1]s%s", args[0], s.launcher.ServerFlags()))
+		s.launcher.NoteOfRun(fmt.Sprintf("%s has not finished, so this is its best result so far; see: paretopress jobs show %[1]s%s", args[0], s.launcher.ServerFlags()))
 	}
 	args[0] = folder
 	if file, ok := s.writtenFile(cmd, args); ok {

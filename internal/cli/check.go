@@ -18,16 +18,20 @@ func (s *session) checkCommand() *cobra.Command {
 	var cf resolve.CheckOptions
 	cmd := &cobra.Command{
 		Use:   "check (RUN [FILE…] | FILE… --teacher ORIGINAL)",
-		Short: "Find out whether a file answers as the original does",
-		Long: `Check sends 20 prompts through the chat template to the original and to the file, in llama.cpp where its
-libraries are found, and compares the answers: whether they end, how long they are, whether they repeat
-themselves, whether their reasoning ends, whether tool calls are complete, and in how many places the file
-leaves the original's path. It names a broken template, a missing end token or a loop, with the prompt that
-shows it. It also measures the KL divergence at a short and a long context, beside the runtime's own noise.
-A test that the original fails too is reported as not tested.
+		Short: "Check whether a compressed model answers prompts like the original",
+		Long: `Check sends 20 prompts through the chat template to both the original and the compressed model, and compares
+their answers. It uses llama.cpp if it finds its libraries.
 
-The file can be anybody's. The exit code is 1 if it has a fault, a KL above --max-kl, or answers worse than
-chance explains.`,
+It tests whether the answers end, how long they are, whether they repeat themselves, whether reasoning ends,
+whether tool calls are complete, and how often the compressed model picks a different token than the
+original. If it finds a broken chat template, a missing end token or a loop, it prints the prompt that shows
+the problem. A test that the original also fails is reported as not tested.
+
+It also measures the KL divergence at a short and a long context, and shows the runtime's own numerical
+noise for comparison.
+
+You can check files that other tools have made. The exit code is 1 if a file has a defect, if its KL
+divergence exceeds --max-kl, or if its answers are worse than chance can explain.`,
 		Example: `  paretopress check my-run
   paretopress check model-Q4_K_M.gguf --teacher hf:owner/name --task builtin
   paretopress check a.gguf b.gguf --teacher model.gguf --prompts mine.txt --verbose`,
@@ -44,14 +48,19 @@ chance explains.`,
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&cf.Teacher, "teacher", "", "the original: "+modelUsage+" (default: the model of the run)")
-	f.StringVar(&cf.Prompts, "prompts", "", "file with a prompt on each line, or JSON, YAML or a table as for --text, with or without answers (default: 20 that come with the program)")
-	f.StringVar(&cf.Task, "task", "", "also count the questions that flip: "+questions.Builtin+" for 120 easy ones, or a file as for eval")
-	f.Float64Var(&cf.MaxKL, "max-kl", check.DefaultMaxKL, "a file with a higher KL divergence fails; differences are noticeable from 0.1")
-	f.IntVar(&cf.MaxTokens, "max-tokens", 0, "longest answer of the original (default: 256, or 2048 for a model that reasons first)")
-	f.StringVar(&cf.Text, "text", "", "text for the KL divergence, of which every fourth window counts (default: "+jobs.GeneralText+", the text that comes with the program)")
-	f.StringVar(&cf.Context, "context", resolve.LongContext, "the long context in tokens, such as 16k, as far as model and text allow; 0: none")
-	f.StringVar(&cf.Evaluator, "evaluator", "", "what computes: llama (llama.cpp's libraries) or engine (the program's own) (default: llama if it is found)")
+	f.StringVar(&cf.Teacher, "teacher", "", "original to compare with, which is a "+modelUsage+" (default: the model of the run)")
+	f.StringVar(&cf.Prompts, "prompts", "", "`file` with one prompt per line, or a JSON, YAML or table file as for "+
+		"--text, with or without answers (default: 20 built-in prompts)")
+	f.StringVar(&cf.Task, "task", "", "also count the multiple-choice answers that change between right and wrong; give "+questions.Builtin+" for 120 easy questions, or a `file` as for eval --task")
+	f.Float64Var(&cf.MaxKL, "max-kl", check.DefaultMaxKL, "fail if the KL divergence exceeds this value; "+
+		"differences become noticeable at about 0.1")
+	f.IntVar(&cf.MaxTokens, "max-tokens", 0, "maximum length of the original's answers in tokens (default: 256, or "+
+		"2048 for reasoning models)")
+	f.StringVar(&cf.Text, "text", "", "`files` with evaluation text for the KL divergence; every fourth window is used (default: "+jobs.GeneralText+", a built-in text)")
+	f.StringVar(&cf.Context, "context", resolve.LongContext, "length of the long context in `tokens`, such as 16k, "+
+		"limited by the model and the text; 0 skips this test")
+	f.StringVar(&cf.Evaluator, "evaluator", "", "what runs the models: llama (llama.cpp's libraries) or engine (the "+
+		"built-in engine) (default: llama if its libraries are found, otherwise engine)")
 	f.BoolVarP(&cf.Verbose, "verbose", "v", false, "also print the answers")
 	s.llamaFlag(f)
 	s.limitFlags(f)

@@ -32,7 +32,8 @@ func (s *session) checkedRun(args []string, teacher bool) (run *checkedRun, file
 			return nil, nil, err
 		}
 	} else if at := slices.IndexFunc(args[1:], func(arg string) bool { return !isModelFile(arg) }); at >= 0 {
-		return nil, nil, fault.Usage("%s is no GGUF file: check takes one run and other files beside it, and prompts after --prompts", args[1+at])
+		return nil, nil, fault.Usage("%s is not a GGUF file: check takes one run, followed by model files to compare; "+
+			"pass prompts with --prompts", args[1+at])
 	}
 	job, err := jobs.ReadRun(folder)
 	switch {
@@ -41,7 +42,7 @@ func (s *session) checkedRun(args []string, teacher bool) (run *checkedRun, file
 	case notRun != nil && !catalog.Exists(args[0]) && filepath.Ext(args[0]) != ".gguf":
 		return nil, nil, notRun
 	case notRun != nil && err != nil:
-		return nil, nil, fault.BadSetting("teacher", "name the original of %s, such as hf:owner/name or a GGUF file in 16 bits", args[0])
+		return nil, nil, fault.BadSetting("teacher", "name the original of %s, such as hf:owner/name or a 16-bit GGUF file", args[0])
 	case notRun != nil:
 		return &checkedRun{folder, job}, files, nil
 	}
@@ -53,7 +54,7 @@ func (s *session) checkedRun(args []string, teacher bool) (run *checkedRun, file
 		files = append(files, filepath.Join(folder, file.Path))
 	}
 	if files = append(files, args[1:]...); len(files) == 0 {
-		return nil, nil, fault.Usage("run %s writes no file: export a point, and check that with --teacher", args[0])
+		return nil, nil, fault.Usage("run %s writes no model file: export one of its models, then check that file with --teacher", args[0])
 	}
 	return &checkedRun{folder, job}, files, nil
 }

@@ -73,13 +73,13 @@ func TestChecked(t *testing.T) {
 	}
 
 	for want, args := range map[string][]string{
-		"--teacher: name the original": {"check", theirs},
-		"not versions of one model":    {"check", theirs, "--teacher", "builtin"},
-		"--prompts: ":                  {"check", run, "--prompts", filepath.Join(dir, "none")},
-		"after --prompts":              {"check", run, prompts},
-		"none.gguf":                    {"check", "none.gguf", "--teacher", original},
-		"neither a run directory":         {"check", "none"},
-		"beside a run":                 {"report", theirs},
+		"--teacher: name the original":  {"check", theirs},
+		"not versions of one model":     {"check", theirs, "--teacher", "builtin"},
+		"--prompts: ":                   {"check", run, "--prompts", filepath.Join(dir, "none")},
+		"with --prompts":                {"check", run, prompts},
+		"none.gguf":                     {"check", "none.gguf", "--teacher", original},
+		"neither a run directory":       {"check", "none"},
+		"compare GGUF files with a run": {"report", theirs},
 	} {
 		has(call(t, env, args...), exitUsage, want)
 	}

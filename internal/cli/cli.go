@@ -90,13 +90,14 @@ func Run(ctx context.Context, o Options) int {
 func (s *session) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "paretopress",
-		Short: "Find the best compressed versions of a language model, one for every size",
-		Long: `paretopress compresses language models. It finds out which parts of a model need how many bits, writes the best
-file for the size that you have, for llama.cpp, MLX, vLLM or transformers, and measures how close the result is to
-the original. Long searches survive Ctrl-C, crashes and power cuts.`,
-		Example: `  paretopress run                                # what it does, on the small model inside this program
-  paretopress run --model model.gguf --size 90MB # the best file of that size for llama.cpp
-  paretopress server                             # a server of your own, to leave jobs running`,
+		Short: "Quantize and prune language models to the size that you need",
+		Long: `paretopress quantizes and prunes language models. It measures how sensitive each part of a model is, and
+chooses the quantization types that lose the least quality at the size you ask for. It writes the result for
+llama.cpp, MLX, vLLM or transformers, and measures how close it is to the original. Long searches can be
+resumed after Ctrl-C, a crash or a power cut.`,
+		Example: `  paretopress run                                # try it on the small built-in model
+  paretopress run --model model.gguf --size 90MB # quantize a model to 90 MB for llama.cpp
+  paretopress server                             # start a server that runs jobs in the background`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          exactArgs(0, ""),
@@ -122,18 +123,22 @@ the original. Long searches survive Ctrl-C, crashes and power cuts.`,
 	root.Version = version()
 	root.SetVersionTemplate("{{.Name}} {{.Version}}\n")
 	f := root.PersistentFlags()
-	f.BoolVar(&s.JSON, "json", false, "print results as JSON")
-	f.StringVar(&s.catalog.Data, "data", s.catalog.DefaultData(), "folder for the server's database, banks and runs (PARETOPRESS_DATA)")
-	f.StringVar(&s.launcher.Address, "address", "", "address of a Temporal server (TEMPORAL_ADDRESS), or none: that of the data folder (default: where the job runs already, or none)")
+	f.BoolVar(&s.JSON, "json", false, "print results as JSON; with run, this also skips the final check of the "+
+		"files unless you add --no-check=false or --detach")
+	f.StringVar(&s.catalog.Data, "data", s.catalog.DefaultData(), "data `directory`, which holds runs, banks and "+
+		"the server's database (PARETOPRESS_DATA)")
+	f.StringVar(&s.launcher.Address, "address", "", "`address` of a Temporal server (TEMPORAL_ADDRESS), or none to "+
+		"use the data directory's local server (default: the server that already runs the job, otherwise none)")
 	f.StringVar(&s.launcher.Namespace, "namespace", "", "Temporal namespace (TEMPORAL_NAMESPACE)")
-	f.StringVar(&s.launcher.Profile, "profile", "", "profile of the Temporal configuration file (TEMPORAL_PROFILE)")
-	root.SetUsageTemplate(strings.ReplaceAll(withoutExperts(root.UsageTemplate()), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", widthOf(s.Stdout))) +
+	f.StringVar(&s.launcher.Profile, "profile", "", "profile to use from the Temporal configuration file (TEMPORAL_PROFILE)")
+	usage := withFlagGroups(withoutExperts(root.UsageTemplate()), widthOf(s.Stdout))
+	root.SetUsageTemplate(strings.ReplaceAll(usage, ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", widthOf(s.Stdout))) +
 		`{{if or (not .HasParent) (.Flags.Lookup "` + helpAll + `")}}
 Exit codes:
 ` + exitHelp("  ") + `{{end}}`)
 	root.SetFlagErrorFunc(flagError)
 	addGroup(root, "Make a compressed model", s.runCommand(), s.publishCommand(), s.exportCommand())
-	addGroup(root, "Judge one", s.checkCommand(), s.evalCommand(), s.reportCommand(), s.frontCommand())
+	addGroup(root, "Evaluate a model", s.checkCommand(), s.evalCommand(), s.reportCommand(), s.frontCommand())
 	addGroup(root, "Operate jobs and machines", s.jobsCommand(), s.serverCommand(), s.workerCommand(), s.storeCommand())
 	addGroup(root, "Research", s.finetuneCommand(), s.nasCommand(), s.modelCommand(), s.bankCommand(), s.benchCommand())
 	root.AddCommand(s.manCommand(), s.llamaCommand(), s.codecCommand())

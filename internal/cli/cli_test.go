@@ -119,7 +119,7 @@ func TestBadCalls(t *testing.T) {
 		{[]string{"run", "--model", notModel, "--text", short}, 1, "model.gguf"},
 		{[]string{"front", badRun}, 2, "norun"},
 		{[]string{"front"}, 2, "front"},
-		{[]string{"report"}, 2, "folders of runs"},
+		{[]string{"report"}, 2, "directories of runs"},
 		{[]string{"report", "a", "b"}, 2, "--out"},
 		{[]string{"jobs", "show", "x"}, 2, "neither a run directory nor the id"},
 		{[]string{"jobs", "extend", "x"}, 2, "--tokens"},
@@ -162,7 +162,7 @@ func TestBadCalls(t *testing.T) {
 		{[]string{"finetune", "--density", "2"}, 2, "--density is 2, want 0 to 1"},
 		{[]string{"finetune", "--method", "lora", "--rank", "-1"}, 2, "--rank is -1"},
 		{[]string{"finetune", "--objective", "kl"}, 2, "--config"},
-		{[]string{"finetune", "--objective", "kl", "--teacher", "builtin"}, 1, "--teacher with another model"},
+		{[]string{"finetune", "--objective", "kl", "--teacher", "builtin"}, 1, "--teacher to distill from another model"},
 		{[]string{"finetune", "--text", answers}, 1, "--text: "},
 		{[]string{"eval", "--text", answers}, 1, "--text: "},
 		{[]string{"finetune", "--density", "0.1", "--params", "5"}, 2, "--params"},
@@ -519,7 +519,7 @@ func TestJobsWithoutAnswer(t *testing.T) {
 		if err := l.Publish(lease.Info{Address: address, PID: 1}); err != nil {
 			t.Fatal(err)
 		}
-		if r := call(t, env, "jobs", "list"); r.code != exitOK || !strings.Contains(r.err, "does not answer; the states are those that the folders have") {
+		if r := call(t, env, "jobs", "list"); r.code != exitOK || !strings.Contains(r.err, "does not respond, so the job states were read from the run directories") {
 			t.Errorf("%s: exit code %d: %s%s", address, r.code, r.out, r.err)
 		}
 	}

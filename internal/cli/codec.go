@@ -22,15 +22,17 @@ func (s *session) codecCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "codec --ui URL",
 		Short: "Decrypt jobs for the Temporal UI of a cluster",
-		Long: `Codec is a codec server: with its address as "remote codec endpoint", the Temporal UI of a cluster shows jobs that
-are encrypted with PARETOPRESS_KEY or PARETOPRESS_KEY_FILE. Whoever reaches it can decrypt them, so it listens on
-this machine only. The UI of paretopress server needs none.`,
+		Long: `Codec runs a Temporal codec server. Enter its address as the "remote codec endpoint" in your cluster's
+Temporal UI to view jobs that are encrypted with PARETOPRESS_KEY or PARETOPRESS_KEY_FILE.
+
+Anyone who can connect to the codec server can decrypt those jobs, so by default it accepts only local
+connections. You do not need it for the UI that paretopress server starts.`,
 		Args: exactArgs(0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error { return s.runCodec(cmd.Context(), address, pages) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&address, "listen", defaultCodecAddress, "`address` to listen on")
-	f.StringSliceVar(&pages, "ui", nil, "`URL` of the UI, whose pages alone may ask")
+	f.StringSliceVar(&pages, "ui", nil, "`URL` of the Temporal UI; browser requests are allowed only from this origin (required)")
 	return cmd
 }
 
@@ -41,7 +43,7 @@ func (s *session) runCodec(ctx context.Context, address string, pages []string) 
 		return err
 	}
 	if !keys.Encrypt() {
-		return fault.Usage("codec decrypts with %s or %s, and neither is set", codec.Variable, codec.FileVariable)
+		return fault.Usage("codec needs a key in %s or %s, and neither is set", codec.Variable, codec.FileVariable)
 	}
 	var origins []string
 	for _, page := range pages {

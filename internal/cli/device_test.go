@@ -57,10 +57,10 @@ func TestSpeed(t *testing.T) {
 	}
 	for want, args := range map[string][]string{
 		"the fastest configuration generates 349.3 tokens per second on this device, regardless of quality; it has 4.50 bits per weight, mostly in q4_0": append(job, "--speed", "400"),
-		"--speed is for GGUF files":         {"run", "--space", "sparsity", "--speed", "5"},
+		"--speed needs GGUF output":         {"run", "--space", "sparsity", "--speed", "5"},
 		"--speed needs --method":            {"run", "--method", "nsga2", "--speed", "5"},
 		"is neither a file nor one of here": {"run", "--device", "phone"},
-		"any has no speed":                  {"run", "--device", "any", "--speed", "5"},
+		"any is not a real device":          {"run", "--device", "any", "--speed", "5"},
 		"want a number of cores":            {"run", "--device", "avx2:x"},
 		"bench --types --json prints":       {"run", "--device", text},
 	} {

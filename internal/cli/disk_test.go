@@ -109,7 +109,7 @@ func TestDiskIsFreed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if r := call(t, env, "jobs", "rm", id); r.code != 0 || !strings.Contains(r.out, "stay in "+folder) {
+	if r := call(t, env, "jobs", "rm", id); r.code != 0 || !strings.Contains(r.out, "remain in "+folder) {
 		t.Errorf("jobs rm: %s%s", r.err, r.out)
 	}
 	for _, path := range []string{file, note, deep} {

@@ -23,17 +23,22 @@ func (s *session) evalCommand() *cobra.Command {
 	in, stdin := score.Input{}, false
 	cmd := &cobra.Command{
 		Use:   "eval [MODEL | RUN [POINT]]",
-		Short: "Score a model, a configuration of it or a point of a run, on a text or a task",
-		Long: `Eval measures the loss of a model on a text (negative log-likelihood, over positions 1 to L-1 of
-non-overlapping windows of L tokens) or, of instructions, on the answers. With --config it measures a
-compressed configuration, and how far its predictions are from the original's (KL divergence). The file has a
-line "module: level" for each part that is compressed.
+		Short: "Measure a model's perplexity, KL divergence or accuracy on a task",
+		Long: `Eval measures a model's loss (negative log-likelihood) on an evaluation text. The text is split into
+non-overlapping windows of --seq-len tokens, and every token except the first of each window is scored. For
+instruction data, only the answers are scored.
 
-For a point of a run (RUN POINT, as export takes them) it repeats the run's own measurement.
+With --config, eval compresses the model first and also measures the KL divergence from the original. The
+configuration file has one line "module: level" for each compressed module. A level is a way to compress a
+module, such as q4_K; paretopress bank levels lists them.
 
-With --task it also measures the accuracy on multiple-choice questions. The file has a JSON object with
-question, choices, answer (an index from 0, a letter or a choice's text) and optionally context on each line.
-The layouts of ARC, HellaSwag, MMLU, MMLU-Pro, TruthfulQA, BoolQ, RACE and other datasets work too.`,
+With RUN and POINT, eval repeats the run's measurement of one model on its Pareto front. See paretopress
+export --help for the ways to name a point.
+
+With --task, eval also measures accuracy on multiple-choice questions. Each line of the file is a JSON
+object with the keys question, choices, answer (a zero-based index, a letter or the text of a choice) and
+optionally context. The formats of ARC, HellaSwag, MMLU, MMLU-Pro, TruthfulQA, BoolQ, RACE and other
+datasets also work.`,
 		Args: runAndPoint,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			args, err := s.subject(cmd, args, &in.Model)
@@ -62,21 +67,32 @@ The layouts of ARC, HellaSwag, MMLU, MMLU-Pro, TruthfulQA, BoolQ, RACE and other
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(&in.Model, "model", jobs.Builtin, modelUsage)
-	f.StringVar(&in.Teacher, "teacher", "", "model whose predictions the KL divergence is measured from, such as the original of a tuned or smaller one (default: the model itself)")
-	f.StringVar(&in.Text, "text", "", "text as run takes it, or instructions in JSON or a table (default: that of the builtin model, unless there is a task)")
-	f.StringVar(&in.Task, "task", "", "file of multiple-choice questions, or "+questions.Builtin+" for 120 easy ones")
-	f.StringVar(&in.Config, "config", "", "file of levels")
-	f.StringVar(&in.Bank, "bank", "", "bank with the levels that need calibration or were imported: its folder, or its name in bank ls")
-	f.StringVar(&in.Delta, "delta", "", "delta of a fine-tuning to merge into these levels")
-	f.IntVar(&in.SeqLen, "seq-len", 512, "tokens per window")
-	f.StringVar(&in.Part, "part", jobs.PartAll, "part of the text to score: all, or held-out, every fourth window, on which runs and trainings are measured")
-	f.IntVar(&in.MaxWindows, "max-seqs", 0, "windows to score (0: all)")
-	f.StringVar(&in.Numerics, "numerics", jobs.NumericsExact, "exact: float32, the same bits on every CPU, or fast: bfloat16 products, the same bits on one kind of CPU")
-	f.StringVar(&in.CacheKeys, "cache-keys", "", "type in which a runtime keeps the keys of the context: "+llamaCaches+" as llama.cpp, fp8 as vLLM, or bfp4, block floating point of 4 bits (default: not rounded, or as the model's folder says)")
-	f.StringVar(&in.CacheValues, "cache-values", "", "the same of the values")
-	f.BoolVar(&in.ExactInputs, "exact-inputs", false, "judge the weights of a GGUF file alone, without llama.cpp's rounding of their inputs to 8 bits")
-	f.StringVar(&in.Evaluator, "evaluator", "", evaluatorUsage)
-	f.BoolVar(&stdin, "stdin", false, "with a run: score its candidates for an optimiser of your own, a line of JSON in and a line out, with the model loaded once")
+	f.StringVar(&in.Teacher, "teacher", "", "reference `model` for the KL divergence, such as the original of a "+
+		"fine-tuned or compressed model (default: the input model itself)")
+	f.StringVar(&in.Text, "text", "", "`files` with evaluation text as for run --text, or with instruction data as "+
+		"JSON or a table (default: the text of the built-in model, or none with --task)")
+	f.StringVar(&in.Task, "task", "", "`file` of multiple-choice questions, or "+questions.Builtin+" for 120 easy questions")
+	f.StringVar(&in.Config, "config", "", "configuration `file` with one \"module: level\" line for each module to "+
+		"compress (default: leave the model unchanged)")
+	f.StringVar(&in.Bank, "bank", "", "`bank` that holds the calibrated or imported levels of --config, given as a "+
+		"directory or as a name from bank ls")
+	f.StringVar(&in.Delta, "delta", "", "delta `file` written by finetune, to merge into the model")
+	f.IntVar(&in.SeqLen, "seq-len", 512, "length in tokens of the windows that the text is split into")
+	f.StringVar(&in.Part, "part", jobs.PartAll, "part of the text to evaluate: all, or held-out (every fourth "+
+		"window, which is what run and finetune report on)")
+	f.IntVar(&in.MaxWindows, "max-seqs", 0, "maximum number of text windows to use (default: all)")
+	f.StringVar(&in.Numerics, "numerics", jobs.NumericsExact, "arithmetic to use: exact (float32, identical results "+
+		"on every CPU) or fast (bfloat16 products, identical results on CPUs of the same kind)")
+	f.StringVar(&in.CacheKeys, "cache-keys", "", "quantization `type` of the keys in the KV cache: "+llamaCaches+" as in llama.cpp, fp8 as "+
+		"in vLLM, or bfp4 (4-bit block floating point) (default: what the checkpoint specifies, otherwise unquantized)")
+	f.StringVar(&in.CacheValues, "cache-values", "", "quantization `type` of the values in the KV cache, with the "+
+		"same choices as --cache-keys (default: what the checkpoint specifies, otherwise unquantized)")
+	f.BoolVar(&in.ExactInputs, "exact-inputs", false, "evaluate only the weights of a GGUF file, without simulating "+
+		"llama.cpp's 8-bit quantization of activations")
+	f.StringVar(&in.Evaluator, "evaluator", "", evaluatorUsage+
+		" (default: engine, or llama for models that the engine does not support)")
+	f.BoolVar(&stdin, "stdin", false, "evaluate candidates of RUN for an external optimizer: load the model once, "+
+		"then print one line of JSON for each line of JSON on standard input")
 	s.llamaFlag(f)
 	s.limitFlags(f)
 	return cmd
@@ -85,7 +101,7 @@ The layouts of ARC, HellaSwag, MMLU, MMLU-Pro, TruthfulQA, BoolQ, RACE and other
 // evalStdin scores the candidates of a run that standard input names.
 func (s *session) evalStdin(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return fault.BadSetting("stdin", "it needs a run, whose candidates it scores: paretopress eval RUN --stdin")
+		return fault.BadSetting("stdin", "this flag needs a run whose candidates it can evaluate: paretopress eval RUN --stdin")
 	}
 	folder, err := s.pointOf(cmd, args, "teacher", "seq-len", "text", "task", "part", "max-seqs", "numerics")
 	if err != nil {
@@ -174,7 +190,7 @@ func (s *session) printEval(r evalReport, teacher string) error {
 				s.Printf("        %s\n", ui.PerToken(*r.PerToken))
 			}
 			if r.RoundedInputs {
-				s.Printf("        with inputs rounded as llama.cpp does on a CPU; --exact-inputs judges the weights alone\n")
+				s.Printf("        with activations quantized as llama.cpp does on a CPU; --exact-inputs evaluates only the weights\n")
 			}
 		}
 	}

@@ -30,13 +30,13 @@ var exitCodes = []struct {
 	code    int
 	meaning string
 }{
-	{exitOK, "done, or already was"},
+	{exitOK, "success, or the job had already finished"},
 	{exitFailed, "failed: fix the problem that the message names"},
-	{exitUsage, "wrong usage, or a job that waits for --resume"},
-	{exitChanged, "the model, a text or the questions of a run have changed since it began"},
-	{exitNothingNew, "publish found nothing new: nothing to write or upload, or no stale collection"},
-	{exitLater, "a server did not answer or was busy: try again later"},
-	{exitInterrupted, "interrupted by Ctrl-C or SIGTERM; worker and server end with 0 on SIGTERM"},
+	{exitUsage, "invalid usage, or an interrupted job needs --resume"},
+	{exitChanged, "the model, text or task of a run has changed since the run started"},
+	{exitNothingNew, "publish had nothing to write or upload, or --stale found no outdated collection"},
+	{exitLater, "a server was unreachable or busy: try again later"},
+	{exitInterrupted, "interrupted by Ctrl-C or SIGTERM (worker and server exit with 0 on SIGTERM)"},
 }
 
 // exitCode returns the exit code for the error that ended a command in ctx.

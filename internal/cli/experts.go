@@ -22,21 +22,22 @@ func checkExperts(cmd *cobra.Command, args []string, in *evalworker.ExportInput)
 	}
 	switch {
 	case !cmd.Flags().Changed("experts"):
-		return fault.Usage("--importance-from says which --experts to keep: say how many")
+		return fault.Usage("--importance-from needs --experts, the number of experts to keep")
 	case in.Experts < 1:
 		return fault.BadSetting("experts", "%d, want at least 1", in.Experts)
 	case len(args) > 0:
 		return fault.Usage("--experts takes a model, not a run")
 	case in.Text != "" && in.Imatrix != "":
-		return fault.Usage("--text and --importance-from both say which --experts to keep: leave one out")
+		return fault.Usage("--experts ranks the experts by either --text or --importance-from: leave one out")
 	case in.Format != "" && in.Format != evalworker.FormatGGUF:
 		return fault.Usage("--experts writes --format gguf, not %s", in.Format)
 	}
-	if err := only(cmd, "copies all but experts", own); err != nil {
+	if err := only(cmd, "only removes experts and copies everything else", own); err != nil {
 		return err
 	}
 	if in.Text == "" && in.Imatrix == "" {
-		return fault.BadSetting("experts", "give a --text like what the model will read, or --importance-from")
+		return fault.BadSetting("experts", "to rank the experts, give calibration data with --text or an importance "+
+			"matrix with --importance-from")
 	}
 	if !cmd.Flags().Changed("max-seqs") {
 		in.MaxWindows = expertWindows

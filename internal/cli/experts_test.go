@@ -29,7 +29,7 @@ func TestExportExperts(t *testing.T) {
 	if o := object(t, env, "model", "info", small); o["experts"] != 1.0 || o["experts_used"] != 1.0 {
 		t.Errorf("%v", o)
 	}
-	if r := call(t, env, "model", "info", mixture); !strings.Contains(r.out, "experts       2 in a layer, of which a token uses 1\n") {
+	if r := call(t, env, "model", "info", mixture); !strings.Contains(r.out, "experts       2 per layer, 1 active per token\n") {
 		t.Errorf("%s%s", r.out, r.err)
 	}
 	if o := object(t, env, "eval", small, "--teacher", mixture, "--text", text, "--max-seqs", "2"); !(o["kl"].(float64) > 1e-3) {
@@ -40,8 +40,8 @@ func TestExportExperts(t *testing.T) {
 		"want at least 1":                         {mixture, "--experts", "0"},
 		"3 experts, but":                          {mixture, "--experts", "3", "--text", text},
 		"has no experts":                          {"builtin", "--experts", "1", "--text", text},
-		"give a --text":                           {mixture, "--experts", "1"},
-		"say how many":                            {mixture, "--importance-from", text},
+		"give calibration data":                   {mixture, "--experts", "1"},
+		"needs --experts":                         {mixture, "--importance-from", text},
 		"leave one out":                           {mixture, "--experts", "1", "--text", text, "--importance-from", text},
 		"leave out --bank, --config":              {mixture, "--experts", "1", "--text", text, "--bank", dir, "--config", text},
 		"--format gguf, not hf":                   {mixture, "--experts", "1", "--text", text, "--format", "hf"},

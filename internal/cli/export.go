@@ -24,34 +24,40 @@ func (s *session) exportCommand() *cobra.Command {
 	in, split, card, importance := evalworker.ExportInput{}, "", "", ""
 	cmd := &cobra.Command{
 		Use:   "export (RUN [POINT] | MODEL [--config FILE])",
-		Short: "Write a point of a run, or a configuration of a model, as a file that runtimes load",
-		Long: `Export writes a compressed model: a point of a run or a model with a file of levels, as eval takes it. A point
-is given by its id or the beginning of that, as "best", the search's answer, or as "size=90MB", the best one of
-at most that size. The file is read back and scored; one that differs from the candidate is removed. A model
-card is written next to it.
+		Short: "Write a compressed model as a GGUF file, Hugging Face checkpoint or MLX model",
+		Long: `Export writes a compressed model. Give either a run and a point (one model on the run's Pareto front), or a
+model and a configuration file as for eval. POINT is an ID from paretopress front, a prefix of an ID, "best"
+for the run's selected model (the default), or a size such as "size=90MB" for the best model within that
+size.
 
---format gguf is for llama.cpp. It refuses levels that no ggml type stores, unless --simulated writes them in
-16 bits.
+Export verifies its output by loading and evaluating it, and removes it if it does not match the intended
+model. It also writes a model card.
 
---format hf writes a folder for Hugging Face transformers and, with --runtime vllm, for vLLM. Levels of 4 and 8
-bits are packed by compressed-tensors or bitsandbytes, and all others are written in 16 bits.
+--format gguf writes a file for llama.cpp. Levels (ways to compress a matrix) that have no GGUF quantization
+type are rejected, unless you add --simulated to store them in 16 bits.
 
---format mlx writes a folder for mlx-lm and LM Studio on a Mac, of levels such as cd-4b-g64-bf16.
+--format hf writes a Hugging Face checkpoint for transformers or, with --runtime vllm, for vLLM. 4-bit and
+8-bit levels are packed in the compressed-tensors or bitsandbytes format. All other levels are stored in 16
+bits.
 
-Low-rank fine-tuning of quantized levels (finetune --method lora, healed points) becomes an adapter:
-OUT-lora.gguf for llama.cpp's --lora, or adapter/ in the folder for PEFT and vLLM.
+--format mlx writes an MLX model for mlx-lm and LM Studio on a Mac. It needs levels such as cd-4b-g64-bf16.
 
---format recipe and evopress write lists of levels without weights, for llm-compressor and EvoPress.
+--format recipe and --format evopress write only the configuration, without weights, for llm-compressor and
+EvoPress respectively.
 
---experts 96 writes a mixture of experts with 96 of them in each block. Other commands take the file like any
-model: eval FILE --teacher ORIGINAL measures what the missing ones cost.
+If a quantized model was fine-tuned with LoRA (by finetune --method lora or run --heal), the changes are
+written as a separate adapter: OUT-lora.gguf for llama.cpp's --lora, or adapter/ inside the checkpoint for
+PEFT and vLLM.
 
---imatrix writes an importance file for llama-quantize instead of a model, from --text or from what a run
-calibrated on.`,
+--experts 96 prunes a mixture-of-experts (MoE) model to 96 experts per layer. The output works as the input
+of any other command. To measure the quality loss, use eval FILE --teacher ORIGINAL.
+
+--imatrix writes an importance matrix for llama-quantize instead of a model. It is computed from --text or
+from the run's calibration data.`,
 		Args: runAndPoint,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if in.NoCard = card == "none"; card != "" && !in.NoCard {
-				return fault.BadSetting("card", "%q is not none", card)
+				return fault.BadSetting("card", "%q is not allowed; the only value is none", card)
 			}
 			if split != "" {
 				if in.Split, err = jobs.ParseSize(split); err != nil {
@@ -80,7 +86,7 @@ calibrated on.`,
 				in.Point, in.Model = args[1], ""
 				return s.launcher.WithLevels(cmd.Context(), in.Folder, in.Point, func() error { return s.export(cmd.Context(), in) })
 			case in.Model == "":
-				return fault.Usage("nothing to export: give a run and a point of it, or --model")
+				return fault.Usage("nothing to export: give a run, or a model with --model")
 			}
 			return s.export(cmd.Context(), in)
 		},
@@ -88,27 +94,47 @@ calibrated on.`,
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(&in.Model, "model", "", modelUsage)
-	f.StringVar(&in.Config, "config", "", "file of levels (default: the model as it is)")
-	f.StringVar(&in.Bank, "bank", "", "bank with the levels that need calibration or were imported: its folder, or its name in bank ls")
-	f.StringVar(&in.Delta, "delta", "", "delta of a fine-tuning to merge into these levels; for quantized ones it becomes an adapter (--method lora only), or with --simulated all is written in 16 bits")
-	f.StringVar(&in.Format, "format", "", "gguf; hf: a Hugging Face folder; mlx: a folder for MLX; recipe: for llm-compressor; evopress: EvoPress's file of levels or drops (default: what the run is deployable to, gguf)")
-	f.StringVar(&in.Out, "out", "", "file or folder to write; a file comes into a folder that exists, or whose name ends with a slash")
-	f.BoolVar(&in.Force, "force", false, "replace an existing --out; in a folder, what an export wrote there, and no other files")
-	f.StringVar(&in.Runtime, "runtime", "", "transformers or vllm: what a folder of --format hf is for (default: what the run is deployable to, transformers)")
-	f.BoolVar(&in.Activations, "quantize-activations", false, "let the runtime round the inputs of modules of 8 bits without groups (int8, fp8) to 8 bits too (W8A8), which is faster but was not evaluated; levels with +a8 say it themselves")
-	f.StringVar(&in.Cache, "cache-type", "", "f16 or fp8: type in which vLLM keeps the context of a folder; fp8 adds calibrated scales (default: what run --memory has chosen, f16)")
-	f.StringVar(&in.Dense, "dense", "", "f16 or bf16: type of matrices without a level (default: the one that represents their values exactly)")
-	f.BoolVar(&in.Simulated, "simulated", false, "write levels that the format cannot store in 16 bits, instead of refusing them")
-	f.StringVar(&in.TensorTypes, "tensor-types", "", "file to write for llama-quantize --tensor-type-file, which gives the same tensors the same types")
-	f.StringVar(&importance, "imatrix", "", "importance file to write instead of a model, in GGUF's form or, with the ending .dat, in llama.cpp's older one")
-	f.IntVar(&in.Experts, "experts", 0, "experts that each block of a mixture keeps: those that add the most to its output on --text, or by --importance-from (all else is copied)")
-	f.StringVar(&in.Imatrix, "importance-from", "", "importance file of llama.cpp, in GGUF's form, that says which --experts to keep")
-	f.StringVar(&split, "split", "", "largest size of a file, such as 4GB: a larger model is written as several, which llama.cpp loads from the first (gguf only)")
-	f.StringVar(&card, "card", "", "none: write no model card (default: one beside the file, or the README.md of the folder)")
-	f.StringVar(&in.Text, "text", "", "text file for the comparison, as eval takes it (default: the held-out text of the run, or the builtin model's)")
-	f.IntVar(&in.SeqLen, "seq-len", 512, "at most so many tokens per window of the comparison; a run has its own")
-	f.IntVar(&in.MaxWindows, "max-seqs", 4, "windows of the comparison")
-	f.StringVar(&in.Numerics, "numerics", jobs.NumericsExact, "numerics of the comparison: exact or fast")
+	f.StringVar(&in.Config, "config", "", "configuration `file` with one \"module: level\" line for each module to "+
+		"compress (default: leave the model unchanged)")
+	f.StringVar(&in.Bank, "bank", "", "`bank` that holds the calibrated or imported levels of --config, given as a "+
+		"directory or as a name from bank ls")
+	f.StringVar(&in.Delta, "delta", "", "delta `file` written by finetune, to merge into the model; for a quantized "+
+		"model, a LoRA delta is written as an adapter, or --simulated merges the delta and stores the result in 16 bits")
+	f.StringVar(&in.Format, "format", "", "output format: gguf, hf (Hugging Face checkpoint), mlx (MLX model), "+
+		"recipe (for llm-compressor) or evopress (EvoPress configuration) (default: the format of the run's "+
+		"--deployable, otherwise gguf)")
+	f.StringVar(&in.Out, "out", "", "`path` of the file or directory to write; if it is an existing directory or "+
+		"ends with a slash, a single-file format is written inside it (required, except with --imatrix)")
+	f.BoolVar(&in.Force, "force", false, "overwrite --out; in a directory, only the files of an earlier export are replaced")
+	f.StringVar(&in.Runtime, "runtime", "", "runtime that will load a --format hf checkpoint: transformers or vllm "+
+		"(default: the run's --deployable, otherwise transformers)")
+	f.BoolVar(&in.Activations, "quantize-activations", false, "have the runtime also quantize the activations of "+
+		"int8 and fp8 modules to 8 bits (W8A8); this is faster, but its quality has not been evaluated; levels "+
+		"with +a8 do not need this flag")
+	f.StringVar(&in.Cache, "cache-type", "", "KV cache `type` for vLLM: f16, or fp8, which adds calibrated scales "+
+		"to the checkpoint (default: the type that run --memory chose, otherwise f16)")
+	f.StringVar(&in.Dense, "dense", "", "`type` of the uncompressed matrices: f16 or bf16 (default: whichever "+
+		"represents their values exactly)")
+	f.BoolVar(&in.Simulated, "simulated", false, "if the format does not support a level, store its weights in 16 bits instead of failing")
+	f.StringVar(&in.TensorTypes, "tensor-types", "", "also write a `file` for llama-quantize --tensor-type-file "+
+		"that assigns the same quantization type to each tensor")
+	f.StringVar(&importance, "imatrix", "", "write an importance matrix to this `file` instead of writing a model; "+
+		"the format is GGUF, or llama.cpp's older format if the name ends in .dat")
+	f.IntVar(&in.Experts, "experts", 0, "number of experts to keep in each layer of an MoE model; experts are "+
+		"ranked by their contribution on --text or by --importance-from, and all other tensors are copied "+
+		"(default: all)")
+	f.StringVar(&in.Imatrix, "importance-from", "", "importance matrix `file` in GGUF format that ranks the experts for --experts")
+	f.StringVar(&split, "split", "", "split a GGUF file into parts of at most this `size`, such as 4GB; give "+
+		"llama.cpp the first part (default: do not split)")
+	f.StringVar(&card, "card", "", "set to none to skip the model card (default: write it next to the file, or as "+
+		"README.md in the directory)")
+	f.StringVar(&in.Text, "text", "", "`files` with the text for verifying the output, or with calibration data for "+
+		"--imatrix and --experts (default: for verifying, the run's held-out text or the text of the built-in model)")
+	f.IntVar(&in.SeqLen, "seq-len", 512, "maximum length of a text window in tokens; a run uses its own window length")
+	f.IntVar(&in.MaxWindows, "max-seqs", 4, "number of text windows to verify the output on; if you do not set it, "+
+		"--experts calibrates on 32 windows and --imatrix on 128")
+	f.StringVar(&in.Numerics, "numerics", jobs.NumericsExact, "arithmetic for verifying the output: exact (float32) "+
+		"or fast (bfloat16 products)")
 	s.limitFlags(f)
 	s.llamaFlag(f)
 	return cmd
@@ -141,11 +167,11 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput) error {
 	case in.Out == "":
 		return fault.BadSetting("out", "no path given")
 	case in.IsFolder() && (suffix == ".gguf" || suffix == ".safetensors"):
-		return fault.BadSetting("out", "--format %s writes a folder, %s is the name of a file", in.Format, in.Out)
+		return fault.BadSetting("out", "--format %s writes a directory, but %s looks like a file name", in.Format, in.Out)
 	case in.Format == evalworker.FormatGGUF && suffix == ".safetensors":
-		return fault.BadSetting("out", "%s is not the name of a GGUF file; --format hf writes a folder with safetensors", in.Out)
+		return fault.BadSetting("out", "%s is not the name of a GGUF file; for a checkpoint with safetensors files, use --format hf", in.Out)
 	case in.TensorTypes != "" && filepath.Clean(in.TensorTypes) == filepath.Clean(in.Out):
-		return fault.Usage("--tensor-types and --out are one file, %s", in.Out)
+		return fault.Usage("--tensor-types and --out name the same file, %s", in.Out)
 	case extensions[in.Format] == "" && !in.IsFolder():
 		return fault.BadSetting("format", "%q is not gguf, hf, mlx, recipe or evopress", in.Format)
 	case in.TensorTypes != "" && in.Format != evalworker.FormatGGUF:
@@ -159,7 +185,8 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput) error {
 	case in.Cache != "" && in.Cache != "f16" && in.Cache != level.CacheFP8:
 		return fault.BadSetting("cache-type", "%q is neither f16 nor %s", in.Cache, level.CacheFP8)
 	case in.Cache == level.CacheFP8 && in.Runtime != jobs.DeployableVLLM:
-		return fault.BadSetting("cache-type", "%s is for --format hf --runtime vllm; llama.cpp's types are flags of its server", in.Cache)
+		return fault.BadSetting("cache-type", "%s needs --format hf --runtime vllm; with llama.cpp, set the KV cache "+
+			"type when you start the server (-ctk, -ctv)", in.Cache)
 	case in.Dense != "" && in.Dense != "f16" && in.Dense != "bf16":
 		return fault.BadSetting("dense", "%q is neither f16 nor bf16", in.Dense)
 	case in.MaxWindows < 1:
@@ -210,14 +237,14 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput) error {
 	}
 	s.Printf("size    %s, %d bytes\n", ui.Megabytes(res.Bytes), res.Bytes)
 	if c := res.NLLCheck; c != nil {
-		s.Printf("check   NLL %.6f, the candidate's %.6f, nats per token over %d tokens\n", c.Exported, c.Evaluated, c.Tokens)
+		s.Printf("check   NLL %.6f, expected %.6f, in nats per token over %d tokens\n", c.Exported, c.Evaluated, c.Tokens)
 	}
 	s.printer.PrintTrial(res.Trial)
 	if res.Card != "" {
 		s.Printf("card    %s\n", res.Card)
 	}
 	if n := len(res.Parts); n > 0 {
-		s.Printf("parts   %d files, to %s\n", n, filepath.Base(res.Parts[n-1]))
+		s.Printf("parts   %d files, the last is %s\n", n, filepath.Base(res.Parts[n-1]))
 	}
 	if res.Format == jobs.DeployableMLX {
 		s.Printf("start   %s\n", start.Model{Path: res.Path}.Server(res.Format))

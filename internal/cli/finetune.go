@@ -22,14 +22,14 @@ func (s *session) finetuneCommand() *cobra.Command {
 	var sf startFlags
 	cmd := &cobra.Command{
 		Use:   "finetune [MODEL]",
-		Short: "Train a few weights of a model, compressed or not",
-		Long: `Finetune trains a model on a text, or on the answers in a file of instructions. A compressed model
-(--config, --bank) learns to predict what the original does, and pruned weights stay zero.
+		Short: "Fine-tune a small fraction of a model's weights, before or after compression",
+		Long: `Finetune trains a model on plain text, or on the answers in a file of instruction data. A compressed model
+(--config, --bank) is trained to match the predictions of the original, and its pruned weights stay zero.
 
-The result is a delta, a file with the weights that changed, which eval --delta and export --delta merge
-into the model, and an adapter for Hugging Face PEFT.
+It writes an adapter for Hugging Face PEFT and a delta, a file that holds the changed weights. Use eval
+--delta or export --delta to merge the delta into the model.
 
-Interrupted trainings continue with --resume. Every flag can also be a key of a YAML file given with -f.`,
+Use --resume to continue an interrupted job. You can also put the flags in a YAML file and pass it with -f.`,
 		Example: `  paretopress finetune --model model.gguf --text corpus.txt --method spiel-ag --density 0.02 --steps 200
   paretopress finetune --model model.gguf --config pruned.txt --text corpus.txt
   paretopress finetune --model model.gguf --text chats.jsonl --method lora --rank 8 --out my-training
@@ -46,10 +46,10 @@ Interrupted trainings continue with --resume. Every flag can also be a key of a 
 	f := cmd.Flags()
 	f.SortFlags = false
 	finetuneFlags(f, &jobs.Training{})
-	f.StringVarP(&sf.file, "file", "f", "", "YAML file with the flags of the job")
-	f.StringVar(&sf.Out, "out", "", "folder of the training (default: runs/ID in the data folder)")
-	f.BoolVar(&sf.Resume, "resume", false, "continue the training in --out, or the same job as before")
-	f.BoolVar(&sf.Dry, "dry-run", false, "print the job and what it would train, and stop")
+	f.StringVarP(&sf.file, "file", "f", "", "read flags from this YAML `file`; flags on the command line take precedence")
+	f.StringVar(&sf.Out, "out", "", "output `directory` of the training job (default: runs/ID in the data directory)")
+	f.BoolVar(&sf.Resume, "resume", false, "resume the job in --out, or the earlier job that had the same settings")
+	f.BoolVar(&sf.Dry, "dry-run", false, "print the job's settings and what it would train, without running it")
 	s.limitFlags(f)
 	s.storeFlag(f)
 	s.teamFlags(f)
@@ -62,40 +62,55 @@ Interrupted trainings continue with --resume. Every flag can also be a key of a 
 // names equal the keys in finetune.yaml.
 func finetuneFlags(f *pflag.FlagSet, j *jobs.Training) {
 	f.StringVar(&j.Model, "model", j.Model, modelUsage+" (default builtin)")
-	f.StringVar(&j.Teacher, "teacher", j.Teacher, "model to distil from (default: the model without --config)")
-	f.StringVar(&j.Config, "config", j.Config, "file of levels to compress the model to before training (default: none)")
-	f.StringVar(&j.Bank, "bank", j.Bank, "bank with the levels that need calibration")
-	f.StringVar(&j.Text, "text", j.Text, "text to train on, or instructions in JSON or a table (default: builtin has its own)")
-	f.StringVar(&j.Method, "method", j.Method, "spiel-ag, spiel-ma, static-grad, static-random, lora, dsee, full, or scales (those of quantized levels, which keep their type and size) (default spiel-ag)")
-	f.Float64Var(&j.Density, "density", j.Density, "weights to train, as a fraction of the model's parameters (default 0.02)")
-	f.Int64Var(&j.Params, "params", j.Params, "weights to train, as a number")
-	f.IntVar(&j.Rank, "rank", j.Rank, "rank of lora and dsee (default: for lora as --density or --params allow, for dsee 8)")
-	f.Float64Var(&j.Alpha, "alpha", j.Alpha, "for lora and dsee: products are scaled by alpha/rank (default 16)")
-	f.StringVar(&j.LowRank, "low-rank", j.LowRank, "for lora and dsee on a pruned model: unmerged or merged-masked (default unmerged)")
-	f.StringVar(&j.Support, "support", j.Support, "restricted to the weights that pruning has left, or free: pruned weights may return, up to --size (default restricted)")
-	f.StringVar(&j.Size, "size", j.Size, "for --support free: largest size of the stored model, such as 90MB")
-	f.StringVar(&j.Objective, "objective", j.Objective, "kl: distil the original model, or nll: predict the next token (default kl with --config, else nll)")
+	f.StringVar(&j.Teacher, "teacher", j.Teacher, "`model` to distill from (default: the input model before --config is applied)")
+	f.StringVar(&j.Config, "config", j.Config, "configuration `file` that says how to compress the model before "+
+		"training (default: no compression)")
+	f.StringVar(&j.Bank, "bank", j.Bank, "`bank` that holds the calibrated levels of --config")
+	f.StringVar(&j.Text, "text", j.Text, "`files` with training text, or with instruction data as JSON or a table "+
+		"(required, except for the built-in model)")
+	f.StringVar(&j.Method, "method", j.Method, "fine-tuning method: spiel-ag, spiel-ma, static-grad, static-random, "+
+		"lora, dsee, full, or scales, which trains only the quantization scales and so keeps the model's types "+
+		"and size (default spiel-ag)")
+	f.Float64Var(&j.Density, "density", j.Density, "`fraction` of the model's parameters to train (default 0.02)")
+	f.Int64Var(&j.Params, "params", j.Params, "number of parameters to train, as an alternative to --density")
+	f.IntVar(&j.Rank, "rank", j.Rank, "rank for lora and dsee (default: for lora, the rank that --density or --params allows; for dsee, 8)")
+	f.Float64Var(&j.Alpha, "alpha", j.Alpha, "for lora and dsee: scale the low-rank update by alpha/rank (default 16)")
+	f.StringVar(&j.LowRank, "low-rank", j.LowRank, "how lora and dsee apply the low-rank update to a pruned model: "+
+		"unmerged or merged-masked (default unmerged)")
+	f.StringVar(&j.Support, "support", j.Support, "which weights may be trained: restricted (only those that "+
+		"pruning kept) or free (pruned weights may grow back, up to --size) (default restricted)")
+	f.StringVar(&j.Size, "size", j.Size, "for --support free: maximum `size` of the stored model, such as 90MB")
+	f.StringVar(&j.Objective, "objective", j.Objective, "training loss: kl (distillation from the original model) "+
+		"or nll (next-token prediction) (default kl with --config, otherwise nll)")
 	f.Float64Var(&j.Temperature, "temperature", j.Temperature, "temperature for --objective kl (default 1)")
-	f.IntVar(&j.Steps, "steps", j.Steps, "optimizer steps (default 70)")
-	f.IntVar(&j.Batch, "batch", j.Batch, "windows or instructions per microbatch (default 8)")
-	f.IntVar(&j.Accumulation, "accumulation", j.Accumulation, "microbatches per step (default 1)")
-	f.IntVar(&j.SeqLen, "seq-len", j.SeqLen, "tokens per window, or at most per instruction (default 512)")
-	f.IntVar(&j.MaxWindows, "max-windows", j.MaxWindows, "windows of the text to use at most (0: all)")
-	f.StringVar(&j.Part, "part", j.Part, "part of the text to train on: all (but what is held out), or calibration, which a run's search did not use (default all)")
-	f.Float64Var(&j.LearningRate, "learning-rate", j.LearningRate, "peak learning rate (default: by the method and the size of the model, about 3e-4 at 100M parameters)")
-	f.IntVar(&j.Warmup, "warmup", j.Warmup, "steps over which the learning rate rises")
-	f.StringVar(&j.Scheduler, "scheduler", j.Scheduler, "schedule of the learning rate: constant, linear or cosine (default linear)")
-	f.Float64Var(&j.WeightDecay, "weight-decay", j.WeightDecay, "weight decay, towards the original weights")
-	f.IntVar(&j.ReselectionSteps, "reselection-steps", j.ReselectionSteps, "for SpIEL: steps between two selections of weights (default 20)")
-	f.IntVar(&j.SelectionAccumulationSteps, "selection-accumulation-steps", j.SelectionAccumulationSteps, "for SpIEL: steps over which gradients are summed for a selection (default 5)")
-	f.Float64Var(&j.InitialReselectionRate, "initial-reselection-rate", j.InitialReselectionRate, "for SpIEL: fraction of the weights that the first selection replaces (default 0.2)")
+	f.IntVar(&j.Steps, "steps", j.Steps, "number of optimizer steps (default 70)")
+	f.IntVar(&j.Batch, "batch", j.Batch, "number of text windows or instructions per microbatch (default 8)")
+	f.IntVar(&j.Accumulation, "accumulation", j.Accumulation, "number of microbatches per optimizer step (default 1)")
+	f.IntVar(&j.SeqLen, "seq-len", j.SeqLen, "length of a text window, or maximum length of an instruction, in tokens (default 512)")
+	f.IntVar(&j.MaxWindows, "max-windows", j.MaxWindows, "maximum number of text windows to use (default: all)")
+	f.StringVar(&j.Part, "part", j.Part, "part of the text to train on: all (everything except the held-out text) "+
+		"or calibration (which also excludes the text that a run searches on) (default all)")
+	f.Float64Var(&j.LearningRate, "learning-rate", j.LearningRate, "peak learning rate (default: depends on the "+
+		"method and the model size; about 3e-4 for 100M parameters)")
+	f.IntVar(&j.Warmup, "warmup", j.Warmup, "number of learning rate warmup steps (default 0)")
+	f.StringVar(&j.Scheduler, "scheduler", j.Scheduler, "learning rate schedule: constant, linear or cosine (default linear)")
+	f.Float64Var(&j.WeightDecay, "weight-decay", j.WeightDecay, "weight decay toward the original weights (default 0)")
+	f.IntVar(&j.ReselectionSteps, "reselection-steps", j.ReselectionSteps, "for SpIEL: number of steps between "+
+		"reselections of the trainable weights (default 20)")
+	f.IntVar(&j.SelectionAccumulationSteps, "selection-accumulation-steps", j.SelectionAccumulationSteps, "for SpIEL: number of "+
+		"steps over which gradients are accumulated for each selection (default 5)")
+	f.Float64Var(&j.InitialReselectionRate, "initial-reselection-rate", j.InitialReselectionRate, "for SpIEL: `fraction` of "+
+		"the trainable weights that the first reselection replaces (default 0.2)")
 	f.BoolVar(&j.CrossTensor, "cross-tensor", j.CrossTensor, "for SpIEL: let trainable weights move between matrices")
-	f.StringVar(&j.Subnets, "subnets", j.Subnets, "folder of a run with --space width, whose subnetworks to train together")
-	f.Float64Var(&j.Smallest, "smallest", j.Smallest, "for --subnets: smallest subnetwork, as a fraction of the weights of all sub-blocks (default 0.5)")
+	f.StringVar(&j.Subnets, "subnets", j.Subnets, "`directory` of a run with --space width; its subnetworks are trained together")
+	f.Float64Var(&j.Smallest, "smallest", j.Smallest, "size of the smallest subnetwork to train, as a `fraction` of "+
+		"all attention and MLP parameters (default 0.5)")
 	fractions(f, "density", "initial-reselection-rate", "smallest")
-	f.Uint64Var(&j.Seed, "seed", j.Seed, "seed for every random choice")
-	f.StringVar(&j.Numerics, "numerics", j.Numerics, "exact: float32, the same bits on every CPU, or fast: bfloat16 products, the same bits on one kind of CPU (default fast where the CPU multiplies bfloat16 numbers, else exact)")
-	f.StringVar(&j.Name, "name", j.Name, "name of the training (default: the model and the method)")
+	f.Uint64Var(&j.Seed, "seed", j.Seed, "random seed (default 0)")
+	f.StringVar(&j.Numerics, "numerics", j.Numerics, "arithmetic to use: exact (float32, identical results on every "+
+		"CPU) or fast (bfloat16 products, identical results on CPUs of the same kind) (default fast if the CPU "+
+		"has bfloat16 instructions, otherwise exact)")
+	f.StringVar(&j.Name, "name", j.Name, "`name` of the training job (default: derived from the model and the method)")
 }
 
 // finetune starts or resumes a training and prints its result.
@@ -114,7 +129,7 @@ func (s *session) finetune(ctx context.Context, r resolve.Request[jobs.Training]
 		if done, err := catalog.Trained(p.Folder, p.Job); err != nil {
 			return err
 		} else if done {
-			s.Say("this training was done before; its result is below (--seed N trains again)")
+			s.Say("this training job has already finished; its result is below (use another --seed to train again)")
 			return s.printer.PrintTraining(p, nil)
 		}
 	}

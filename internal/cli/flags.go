@@ -21,7 +21,7 @@ func modelArgument(cmd *cobra.Command, args []string) error {
 	case len(args) == 0:
 		return nil
 	case bareUnit.MatchString(args[0]):
-		return fault.Usage("%s stands alone; write a size without a space, as in 4.5%s", args[0], args[0])
+		return fault.Usage("%s is a unit without a number; write a size without a space, as in 4.5%s", args[0], args[0])
 	case len(args) > 1:
 		return fault.Usage("%s takes one model, got %q", cmd.CommandPath(), args)
 	case cmd.Flags().Changed("model"):
@@ -40,7 +40,7 @@ func unknownFlag(cmd *cobra.Command, name string) error {
 		return fault.Usage("%s has no flag --%s; did you mean %s --%s?", cmd.CommandPath(), name, run.CommandPath(), name)
 	}
 	if cmd.Flags().Lookup(name) != nil { // -size 90MB
-		return fault.Usage("-%s wants another dash; did you mean --%s?", name, name)
+		return fault.Usage("-%s needs two dashes; did you mean --%s?", name, name)
 	}
 	names := &cobra.Command{} // which compares words
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {

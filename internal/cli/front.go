@@ -16,8 +16,8 @@ func (s *session) frontCommand() *cobra.Command {
 	var csv bool
 	cmd := &cobra.Command{
 		Use:   "front RUN",
-		Short: "List the best models that a run has found for each size",
-		Args:  exactArgs(1, "the id or the folder of a run"),
+		Short: "List a run's Pareto front: the best model that it found at each size",
+		Args:  exactArgs(1, "the ID or directory of a run"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if csv && s.JSON {
 				return fault.Usage("--csv and --json both print the front; give one of them")
@@ -45,11 +45,11 @@ func (s *session) frontCommand() *cobra.Command {
 			}
 			s.PrintFront(result)
 			if catalog.Interrupted(folder) {
-				s.Say("the run was interrupted; it goes on with: paretopress run --resume --out %s%s", jobs.ShellWord(folder), s.catalog.DataFlag())
+				s.Say("the run was interrupted; resume it with: paretopress run --resume --out %s%s", jobs.ShellWord(folder), s.catalog.DataFlag())
 			}
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&csv, "csv", false, "print the points, the baselines and the original as CSV")
+	cmd.Flags().BoolVar(&csv, "csv", false, "print the models on the Pareto front, the baselines and the original model as CSV")
 	return cmd
 }

@@ -70,7 +70,7 @@ const helpAll = "help-all"
 // flag that shows all of them. The others are hidden only while that text is written: hidden flags
 // would be missing from shell completion and from the manual pages.
 func briefHelp(cmd *cobra.Command, common ...string) {
-	all := cmd.Flags().Bool(helpAll, false, "show every flag")
+	all := cmd.Flags().Bool(helpAll, false, "show all flags, grouped by purpose")
 	common = append(common, "help", helpAll)
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -96,7 +96,7 @@ func briefHelp(cmd *cobra.Command, common ...string) {
 		}
 		cmd.Root().HelpFunc()(cmd, args)
 		if !*all {
-			_, _ = fmt.Fprintf(cmd.OutOrStdout(), "\nThese are the flags that most people need. For all of them: %s --%s\n", cmd.CommandPath(), helpAll)
+			_, _ = fmt.Fprintf(cmd.OutOrStdout(), "\nThese are the most common flags. To see all flags, run: %s --%s\n", cmd.CommandPath(), helpAll)
 		}
 	})
 }

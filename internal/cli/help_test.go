@@ -47,7 +47,7 @@ func TestReflow(t *testing.T) {
 // experts, which have their own help all the same.
 func TestCommandsByPurpose(t *testing.T) {
 	help := call(t, nil, "--help").out
-	require.Regexp(t, `(?s)Make a compressed model:\n  run .*Judge one:\n  check .*Operate .*  worker .*Research:\n  finetune .*For experts: codec\n`, help)
+	require.Regexp(t, `(?s)Make a compressed model:\n  run .*Evaluate a model:\n  check .*Operate .*  worker .*Research:\n  finetune .*For experts: codec\n`, help)
 	require.NotContains(t, help, "\n  codec ")
 	help = call(t, nil, "model", "--help").out
 	require.Regexp(t, `(?s)\n  info .*For experts: tokens, sort\n`, help)

@@ -46,9 +46,9 @@ func (s *session) exportImportance(cmd *cobra.Command, args []string, out string
 		}
 		model = job.Model
 	case in.Model == "":
-		return fault.BadSetting("imatrix", "of which model? Give a run, or --model and --text")
+		return fault.BadSetting("imatrix", "no model given; give a run, or --model and --text")
 	case in.Text == "" && in.Model != jobs.Builtin:
-		return fault.BadSetting("imatrix", "give a --text like what the model will read")
+		return fault.BadSetting("imatrix", "calibration data is required; give a --text that resembles the model's real input")
 	case o.MaxWindows < 1:
 		return fault.BadSetting("max-seqs", "%d, want at least 1 window", o.MaxWindows)
 	}
@@ -75,9 +75,9 @@ func (s *session) exportImportance(cmd *cobra.Command, args []string, out string
 		return s.PrintJSON(res)
 	}
 	s.Printf("path    %s\n", res.Path)
-	s.Printf("size    %s, %d matrices on %s tokens\n", ui.Megabytes(res.Bytes), res.Tensors, ui.Count(res.Tokens))
+	s.Printf("size    %s, %d matrices calibrated on %s tokens\n", ui.Megabytes(res.Bytes), res.Tensors, ui.Count(res.Tokens))
 	if res.Unread > 0 {
-		s.Printf("note    %d of %d matrices of experts read no token: a longer text, or one of more kinds, reaches more\n", res.Unread, res.Experts)
+		s.Printf("note    %d of %d expert matrices received no tokens; longer or more varied calibration data would reach more of them\n", res.Unread, res.Experts)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func TestExportImportance(t *testing.T) {
 	}
 	for want, args := range map[string][]string{
 		"leave out --out, --config": {"builtin", "--imatrix", "x", "--out", "y", "--config", "z"},
-		"of which model":            {"--imatrix", "x"},
+		"no model given":            {"--imatrix", "x"},
 		"give a --text":             {"--model", dir, "--imatrix", "x"},
 		"--max-seqs: 0":             {"builtin", "--imatrix", "x", "--max-seqs", "0"},
 		"none: no such file":        {"--model", "builtin", "--imatrix", "x", "--text", filepath.Join(dir, "none")},

@@ -83,7 +83,7 @@ func TestJobFileOfRun(t *testing.T) {
 		{"size: 1.2 MB\ndry-run: true\n", nil, "target: size=1.2 MB"},
 		{"size: 1.2MB\ndry_run: yes\n", []string{"--size", "1300k"}, "target: size=1300k"},
 		{"target: bpw=4\nbank: ~/banks\n", []string{"--dry-run"}, "bank: " + dir + "/banks"},
-		{"size: 1MB\ntarget: bpw=3\n", []string{"--dry-run"}, "size and target are the same"},
+		{"size: 1MB\ntarget: bpw=3\n", []string{"--dry-run"}, "size and target both set the target size"},
 	} {
 		var stdout, stderr bytes.Buffer
 		Run(t.Context(), Options{Args: append([]string{"run", "builtin", "-f", write(c.file)}, c.args...), Stdout: &stdout, Stderr: &stderr,

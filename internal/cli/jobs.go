@@ -28,11 +28,11 @@ func (s *session) jobsCommand() *cobra.Command {
 		cmd.Flags().StringVar(&team, "team", "", "list only the jobs of this team")
 		return cmd
 	}
-	cmd := list("jobs", "List, watch, pause, resume, stop, cancel, extend or remove jobs: runs, trainings and searches of nas")
+	cmd := list("jobs", "List, watch and control the jobs started by run, finetune and nas")
 	s.storeFlag(cmd.PersistentFlags())
 	one := func(use, short string, f func(ctx context.Context, b *launch.Backend, id string) error) *cobra.Command {
 		return &cobra.Command{
-			Use: use + " RUN", Short: short, Args: exactArgs(1, "the id or the folder of a run or training"),
+			Use: use + " RUN", Short: short, Args: exactArgs(1, "the ID or directory of a job"),
 			RunE: func(cmd *cobra.Command, args []string) error {
 				return s.withJob(cmd.Context(), args[0], f)
 			},
@@ -71,16 +71,16 @@ func (s *session) jobsCommand() *cobra.Command {
 			return s.PrintUpdate(id, past, control, err)
 		}
 	}
-	resume := &cobra.Command{Use: "resume RUN", Short: "Resume a run or training that is paused or was interrupted", Args: exactArgs(1, "the id or the folder of a run or training"),
+	resume := &cobra.Command{Use: "resume RUN", Short: "Resume a paused or interrupted job", Args: exactArgs(1, "the ID or directory of a job"),
 		RunE: func(cmd *cobra.Command, args []string) error { return s.jobResume(cmd.Context(), args[0]) }}
 	s.limitFlags(resume.Flags())
 	cmd.AddCommand(
-		list("list", "List the runs and trainings of the data folder, and the jobs that the server knows"),
-		look("show", "Print the status of a run or training", s.jobShow),
-		look("watch", "Follow a run or training to its end", s.jobWatch),
-		one("pause", "Pause a run or training", update(workflows.UpdatePause, "paused")),
+		list("list", "List the jobs in the data directory and on the server"),
+		look("show", "Print the status of a job", s.jobShow),
+		look("watch", "Show the progress of a job until it ends", s.jobWatch),
+		one("pause", "Pause a job", update(workflows.UpdatePause, "paused")),
 		resume,
-		one("stop", "Finish a run now with the front so far, or a training with the steps so far; again, to leave out what is not measured yet", update(workflows.UpdateStop, "stops with the results so far")),
+		one("stop", "Finish a job early with its results so far; repeat to skip the remaining measurements", update(workflows.UpdateStop, "is stopping with the results so far")),
 		s.jobCancelCommand(), s.extendCommand(), s.jobRemoveCommand(),
 	)
 	return cmd
@@ -89,7 +89,7 @@ func (s *session) jobsCommand() *cobra.Command {
 func (s *session) extendCommand() *cobra.Command {
 	var tokens int64
 	cmd := &cobra.Command{
-		Use: "extend RUN", Short: "Add tokens to the budget of a run", Args: exactArgs(1, "the id or the folder of a run"),
+		Use: "extend RUN", Short: "Add tokens to the budget of a run", Args: exactArgs(1, "the ID or directory of a run"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if tokens < 1 {
 				return fault.BadSetting("tokens", "%d, want at least 1", tokens)
@@ -103,7 +103,7 @@ func (s *session) extendCommand() *cobra.Command {
 			})
 		},
 	}
-	tokensVar(cmd.Flags(), &tokens, "tokens", "tokens to add, such as 100k")
+	tokensVar(cmd.Flags(), &tokens, "tokens", "number of tokens to add, such as 100k (required)")
 	return cmd
 }
 
@@ -168,7 +168,7 @@ func (s *session) jobResume(ctx context.Context, run string) error {
 				return s.PrintUpdate(id, "resumed", control, err)
 			}
 			if folder == "" || !catalog.Exists(filepath.Join(folder, jobdir.Store)) || payload.Hosted(st.Folder) {
-				return s.PrintUpdate(id, "is at work", payload.Control{Budget: st.Budget}, nil)
+				return s.PrintUpdate(id, "is already running", payload.Control{Budget: st.Budget}, nil)
 			} // otherwise it may wait for this machine, which has its folder
 		}
 	}
@@ -247,7 +247,7 @@ func (s *session) jobWatch(ctx context.Context, b *launch.Backend, id string) er
 		return s.printer.PrintHosted(id, now)
 	}
 	if errors.Is(err, launch.ErrEmptied) {
-		return fmt.Errorf("%s waits in vain: %w; go on with: %s", id, err, s.launcher.ResumeCommand(id))
+		return fmt.Errorf("%s cannot make progress: %w; resume it with: %s", id, err, s.launcher.ResumeCommand(id))
 	}
 	if err != nil {
 		// The command that carried the job out may have ended before it could be asked.
@@ -258,7 +258,7 @@ func (s *session) jobWatch(ctx context.Context, b *launch.Backend, id string) er
 		case !errors.Is(err, launch.ErrNoServer):
 			return err
 		case e != nil || !row.Done():
-			return fmt.Errorf("the command that carried %s out has ended; resume it with: %s", id, s.launcher.ResumeCommand(id))
+			return fmt.Errorf("the process that was running %s has exited; resume the job with: %s", id, s.launcher.ResumeCommand(id))
 		}
 	}
 	if st.Training != nil {

@@ -21,7 +21,7 @@ type idleError struct {
 
 func (e idleError) Error() string {
 	if e.row.State == catalog.StateQuick {
-		return fmt.Sprintf("%s is %s: there is nothing left to change; it searches for a better file after: %s", e.row.ID, e.row.State, e.resume)
+		return fmt.Sprintf("%s is %s: there is nothing left to change; to search for a better file, run: %s", e.row.ID, e.row.State, e.resume)
 	}
 	if e.row.Done() {
 		return fmt.Sprintf("%s is %s: there is nothing left to change", e.row.ID, e.row.State)
@@ -51,7 +51,7 @@ func (s *session) checkAtWork(ctx context.Context, b *launch.Backend, id string)
 		case err != nil:
 			return err
 		case row.State == catalog.StateFailed && row.Folder == "":
-			return fmt.Errorf("%s was refused, and has to be handed over again: %s", id, row.Why)
+			return fmt.Errorf("%s was rejected and must be submitted again: %s", id, row.Why)
 		case !row.Ended.IsZero(): // no idleError, since no folder here has the job's state
 			return errors.New(idleError{row: row, resume: s.launcher.ResumeCommand(id)}.Error())
 		}
@@ -64,7 +64,7 @@ func (s *session) checkAtWork(ctx context.Context, b *launch.Backend, id string)
 
 func (s *session) jobCancelCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "cancel RUN", Short: "Cancel a run or training; its folder stays", Args: exactArgs(1, "the id or the folder of a run or training"),
+		Use: "cancel RUN", Short: "Cancel a job, but keep its directory so that it can be resumed", Args: exactArgs(1, "the ID or directory of a job"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := s.withJob(cmd.Context(), args[0], s.jobCancel)
 			idle, ok := errors.AsType[idleError](err)
@@ -107,6 +107,6 @@ func (s *session) printCancelled(id, what string) error {
 	if s.JSON {
 		return s.PrintJSON(map[string]string{"cancelled": id})
 	}
-	s.Printf("%s %s; its folder stays, and --resume continues from there\n", id, what)
+	s.Printf("%s %s; its directory is kept, so you can continue it with --resume\n", id, what)
 	return nil
 }

@@ -71,20 +71,21 @@ func (s *session) jobsList(ctx context.Context, team string) error {
 		return s.PrintJSON(rows)
 	}
 	if len(rows) == 0 && team != "" {
-		s.Say("the server knows no jobs of team %s", team)
+		s.Say("the server has no jobs of team %s", team)
 		return nil
 	}
 	if len(rows) == 0 {
-		s.Say("no runs or trainings in %s yet; start one with: paretopress run", s.catalog.RunsDir())
+		s.Say("no jobs in %s yet; start one with: paretopress run", s.catalog.RunsDir())
 		if s.launcher.Store != "" {
-			s.Say("the store may have runs that the server does not know: paretopress store ls%s lists them, and jobs resume goes on with one", s.launcher.StoreFlags())
+			s.Say("the store may have runs that the server does not know: list them with paretopress store ls%s, and "+
+				"continue one with jobs resume", s.launcher.StoreFlags())
 		}
 		return nil
 	}
 	slices.SortStableFunc(rows, func(a, b catalog.Row) int { return a.Started.Compare(b.Started) })
 	head := []string{"ID", "STATE", "PHASE", "MODEL", "SPACE", "TARGET", ">TOKENS", "STARTED", "ENDED"}
 	if slices.ContainsFunc(rows, func(r catalog.Row) bool { return r.Elsewhere || r.Team != "" }) {
-		head = append(head, "TEAM", "AT WORK")
+		head = append(head, "TEAM", "WORKERS")
 	}
 	var cells [][]string
 	for _, r := range rows {
@@ -126,6 +127,6 @@ func (s *session) withoutServer(ctx context.Context, err error) bool {
 	if s.launcher.Elsewhere() || ctx.Err() != nil || !resolve.MayPass(err) {
 		return false
 	}
-	s.Say("the server of this data folder does not answer; the states are those that the folders have")
+	s.Say("the server of this data directory does not respond, so the job states were read from the run directories")
 	return true
 }

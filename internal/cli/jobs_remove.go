@@ -20,8 +20,8 @@ import (
 func (s *session) jobRemoveCommand() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
-		Use: "rm RUN…", Short: "Remove runs and trainings that are not running, but not the models that they wrote",
-		Args: someArgs("the ids or the folders of runs and trainings"),
+		Use: "rm RUN…", Short: "Remove jobs that are not running, but keep the models that they wrote",
+		Args: someArgs("the IDs or directories of jobs"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, name := range args {
 				if err := s.removeJob(cmd.Context(), name, all); err != nil {
@@ -31,7 +31,7 @@ func (s *session) jobRemoveCommand() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "remove the models too")
+	cmd.Flags().BoolVar(&all, "all", false, "also remove the models that the jobs wrote")
 	return cmd
 }
 
@@ -39,7 +39,8 @@ func (s *session) jobRemoveCommand() *cobra.Command {
 func (s *session) removeJob(ctx context.Context, name string, all bool) error {
 	folder, err := s.catalog.FindJob(name, "run")
 	if err != nil && (s.launcher.Elsewhere() || s.launcher.Store != "") {
-		return fault.Usage("%s has no folder on this machine; paretopress store prune %[1]s removes one in a store, and the server lists a job until its namespace's retention is over", name)
+		return fault.Usage("%s has no run directory on this machine; to remove it from a store, use paretopress store "+
+			"prune %[1]s (the server lists a job until the namespace's retention period ends)", name)
 	}
 	if err != nil {
 		return err
@@ -62,7 +63,7 @@ func (s *session) removeJob(ctx context.Context, name string, all bool) error {
 			return err
 		}
 		if running && !catalog.Interrupted(folder) {
-			return fault.Usage("%s is at work: end it first with paretopress jobs cancel %s%s", id, id, s.launcher.ServerFlags())
+			return fault.Usage("%s is still running; cancel it first: paretopress jobs cancel %s%s", id, id, s.launcher.ServerFlags())
 		}
 	} else if !errors.Is(err, launch.ErrNoServer) {
 		return err
@@ -90,8 +91,8 @@ func (s *session) removeJob(ctx context.Context, name string, all bool) error {
 	}
 	rest := ""
 	if !empty {
-		rest = fmt.Sprintf("; %s of models and other files stay in %s", ui.Megabytes(after), folder)
+		rest = fmt.Sprintf("; %s of models and other files remain in %s", ui.Megabytes(after), folder)
 	}
-	s.Printf("%s is removed, %s freed%s\n", id, ui.Megabytes(before-after), rest)
+	s.Printf("%s was removed, %s freed%s\n", id, ui.Megabytes(before-after), rest)
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 // llama.cpp's libraries loaded.
 func (s *session) llamaCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: library.Command, Short: "Serve the process that started this one", Hidden: true, Args: exactArgs(0, ""),
+		Use: library.Command, Short: "Run llama.cpp on behalf of a parent paretopress process", Hidden: true, Args: exactArgs(0, ""),
 		RunE: func(*cobra.Command, []string) error { return library.Serve(s.Stdin, s.Stdout) },
 	}
 }

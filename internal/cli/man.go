@@ -12,11 +12,11 @@ import (
 // manCommand returns the command that packagers write the manual pages with.
 func (s *session) manCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:     "man FOLDER",
+		Use:     "man DIRECTORY",
 		Short:   "Write a manual page for every command",
 		Example: "  paretopress man ~/.local/share/man/man1 && man paretopress-run",
 		Hidden:  true,
-		Args:    exactArgs(1, "the folder for the pages, such as ~/.local/share/man/man1"),
+		Args:    exactArgs(1, "the directory for the pages, such as ~/.local/share/man/man1"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err

@@ -62,8 +62,8 @@ func (s *session) printMemory(r *memoryReport, ref string) {
 	if r == nil {
 		return
 	}
-	s.Printf("\nmemory at %d tokens of context, keys in %s, values in %s\n", r.Context, r.Keys, r.Values)
-	rows := [][]string{{"weights", ui.Megabytes(r.Weights)}, {"cache", ui.Megabytes(r.Memory.Cache)}, {"buffers", ui.Megabytes(r.Compute)}, {"together", ui.Megabytes(r.Total)}}
+	s.Printf("\nmemory at %d tokens of context, with KV cache keys in %s and values in %s\n", r.Context, r.Keys, r.Values)
+	rows := [][]string{{"weights", ui.Megabytes(r.Weights)}, {"KV cache", ui.Megabytes(r.Memory.Cache)}, {"buffers", ui.Megabytes(r.Compute)}, {"total", ui.Megabytes(r.Total)}}
 	head := []string{"", ">expected"}
 	if m := r.Measured; m != nil {
 		head = append(head, ">llama.cpp")

@@ -43,7 +43,7 @@ func TestModelMemoryRefused(t *testing.T) {
 		"--context: 1048576 tokens are more than the":             {"--context", "1024k"},
 		`--cache-keys: llama.cpp has no KV cache of type "q6_K"`:  {"--context", "256", "--cache-keys", "q6_K"},
 		`--cache-values: llama.cpp has no KV cache of type "fp8"`: {"--context", "256", "--cache-values", "fp8"},
-		"--context: none is given, and memory depends on it":      {"--cache-keys", "q8_0"},
+		"--context: a context length is required":                 {"--cache-keys", "q8_0"},
 		"--measure: llama.cpp can only load GGUF files":           {"--context", "256", "--measure"},
 	} {
 		r := call(t, dataEnv(t), append([]string{"model", "info", "builtin"}, args...)...)
@@ -77,7 +77,7 @@ func TestEvalCache(t *testing.T) {
 
 // TestMemoryWithoutUnit checks what is said of a memory that is empty or has no unit.
 func TestMemoryWithoutUnit(t *testing.T) {
-	for memory, want := range map[string]string{"": "--memory: it is empty", "300": "300MB", "0": "--memory"} {
+	for memory, want := range map[string]string{"": "--memory: the value is empty", "300": "300MB", "0": "--memory"} {
 		if r := call(t, dataEnv(t), "run", "--dry-run", "--memory", memory); r.code != 2 || !strings.Contains(r.err, want) {
 			t.Errorf("--memory %q: code %d, %s, want %q", memory, r.code, r.err, want)
 		}
@@ -121,9 +121,9 @@ func TestMaxMemory(t *testing.T) {
 // TestMaxMemoryRefused checks what is said of memories that cannot be.
 func TestMaxMemoryRefused(t *testing.T) {
 	for want, args := range map[string][]string{
-		"paretopress needs at least 256.00 MB":                           {"--max-memory", "10MB"},
-		"this machine has":                                               {"--max-memory", "900TB"},
-		"--cache-memory: 400.00 MB are more than the 300.00 MB of --max": {"--max-memory", "300MB", "--cache-memory", "400MB"},
+		"paretopress needs at least 256.00 MB":                          {"--max-memory", "10MB"},
+		"this machine has":                                              {"--max-memory", "900TB"},
+		"--cache-memory: 400.00 MB is more than the 300.00 MB of --max": {"--max-memory", "300MB", "--cache-memory", "400MB"},
 	} {
 		r := call(t, dataEnv(t), append([]string{"eval"}, args...)...)
 		if r.code != 2 || !strings.Contains(r.err, want) || strings.Count(strings.TrimSpace(r.err), "\n") > 0 {

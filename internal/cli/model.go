@@ -24,24 +24,24 @@ func (s *session) modelCommand() *cobra.Command {
 	}
 	var text string
 	tokens := &cobra.Command{
-		Use: "tokens MODEL", Short: "Print the token ids of a text", Args: exactArgs(1, "a model"),
+		Use: "tokens MODEL", Short: "Print the token IDs of a text", Args: exactArgs(1, "a model"),
 		RunE: func(cmd *cobra.Command, args []string) error { return s.modelTokens(cmd.Context(), args[0], text) },
 	}
-	tokens.Flags().StringVar(&text, "text", "", "text file")
+	tokens.Flags().StringVar(&text, "text", "", "text `file` to tokenize (required)")
 	in := evalworker.SortInput{Tokens: evalworker.SortTokens}
 	sorted := &cobra.Command{
 		Use:   "sort MODEL",
 		Short: "Write a model with its channels and KV heads sorted by importance",
-		Long: `Sort writes a model that computes the same, with the channels of each MLP and the KV heads of each attention
-sorted by how much they contribute on a text. Narrower ones (levels such as width-1024 and groups-2) then keep
-the first, which is far better than to choose by weights alone.`,
+		Long: `Sort writes an equivalent model in which the MLP channels and KV heads of each layer are ordered by their
+importance on calibration data. Levels that narrow a layer, such as width-1024 and groups-2, then keep the
+most important channels and heads. This works far better than choosing them by their weights alone.`,
 		Args: exactArgs(1, "a model"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case in.Text == "" && args[0] != jobs.Builtin:
 				return fault.BadSetting("text", "no text given")
 			case in.Out == "":
-				return fault.BadSetting("out", "no folder given")
+				return fault.BadSetting("out", "no directory given")
 			case in.SeqLen < 2:
 				return fault.BadSetting("seq-len", "%d, want at least 2 tokens", in.SeqLen)
 			}
@@ -49,10 +49,12 @@ the first, which is far better than to choose by weights alone.`,
 			return s.sort(cmd.Context(), in)
 		},
 	}
-	sorted.Flags().StringVar(&in.Text, "text", "", "text file to measure importance on (the builtin model has its own)")
-	sorted.Flags().StringVar(&in.Out, "out", "", "folder to write")
-	sorted.Flags().BoolVar(&in.Force, "force", false, "replace the model that was written to --out before; other files there stay")
-	sorted.Flags().IntVar(&in.SeqLen, "seq-len", 512, "tokens per window")
+	sorted.Flags().StringVar(&in.Text, "text", "", "`file` with calibration data for measuring importance "+
+		"(required, except for the built-in model)")
+	sorted.Flags().StringVar(&in.Out, "out", "", "`directory` to write the sorted model to (required)")
+	sorted.Flags().BoolVar(&in.Force, "force", false, "overwrite a model that was written to --out earlier; other "+
+		"files in the directory are kept")
+	sorted.Flags().IntVar(&in.SeqLen, "seq-len", 512, "length in tokens of the windows that the text is split into")
 	cmd.AddCommand(sorted, s.modelInfoCommand(), tokens)
 	return cmd
 }

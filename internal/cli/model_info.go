@@ -46,10 +46,10 @@ type matrixReport struct {
 func (s *session) modelInfoCommand() *cobra.Command {
 	var o memoryOptions
 	cmd := &cobra.Command{
-		Use: "info MODEL", Short: "Describe a model, and the memory that it takes", Args: exactArgs(1, "a model"),
+		Use: "info MODEL", Short: "Show a model's architecture, matrices and memory requirements", Args: exactArgs(1, "a model"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.context == "" && anyChanged(cmd.Flags(), "cache-keys", "cache-values", "ubatch-size", "measure") {
-				return fault.BadSetting("context", "none is given, and memory depends on it")
+				return fault.BadSetting("context", "a context length is required to estimate memory, such as 8192 or 32k")
 			}
 			if o.batch < 1 {
 				return fault.BadSetting("ubatch-size", "%d, want at least 1", o.batch)
@@ -62,11 +62,11 @@ func (s *session) modelInfoCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&o.context, "context", "", "say what llama.cpp holds at a context of so many tokens, such as 32k")
-	f.StringVar(&o.keys, "cache-keys", "f16", "type in which llama.cpp keeps the keys of the context, as its -ctk: "+llamaCaches)
-	f.StringVar(&o.values, "cache-values", "f16", "the same of the values, as its -ctv")
-	f.IntVar(&o.batch, "ubatch-size", usualBatch, "tokens of a prompt that llama.cpp computes together, as its -ub")
-	f.BoolVar(&o.measure, "measure", false, "load the file with llama.cpp too, and say what it allocates")
+	f.StringVar(&o.context, "context", "", "estimate llama.cpp's memory use at this context length in `tokens`, such as 32k")
+	f.StringVar(&o.keys, "cache-keys", "f16", "quantization `type` of the keys in the KV cache (llama.cpp's -ctk): "+llamaCaches)
+	f.StringVar(&o.values, "cache-values", "f16", "quantization `type` of the values in the KV cache (llama.cpp's -ctv)")
+	f.IntVar(&o.batch, "ubatch-size", usualBatch, "number of prompt tokens that llama.cpp processes at once (its -ub)")
+	f.BoolVar(&o.measure, "measure", false, "also load the model in llama.cpp and report the memory that it allocates")
 	s.llamaFlag(f)
 	return cmd
 }
@@ -97,13 +97,14 @@ func (s *session) modelInfo(ctx context.Context, ref string, o memoryOptions) er
 		s.Printf("hidden        %d, FFN %d, %d heads, %d key-value heads\n", r.Hidden, r.FFN, r.Heads, r.KVHeads)
 	}
 	if r.Experts > 0 {
-		s.Printf("experts       %d in a layer, of which a token uses %d\n", r.Experts, r.ExpertsUsed)
+		s.Printf("experts       %d per layer, %d active per token\n", r.Experts, r.ExpertsUsed)
 	}
 	s.Printf("vocabulary    %d (head tied to the embeddings: %t)\ndigest        %s\n\n", r.Vocabulary, r.TiedHead, r.Digest)
 	s.printMatrices(r.Matrices)
 	s.printMemory(r.Memory, ref)
 	if !evaluator.InEngine(c) {
-		s.Printf("\nThe engine does not compute this model: run and eval need llama.cpp's libraries, and export --config rounds its matrices without them.\n")
+		s.Printf("\nThe built-in engine does not support this model, so run and eval need llama.cpp's libraries. " +
+			"export --config can quantize it without them.\n")
 	}
 	return nil
 }

@@ -19,22 +19,23 @@ func (s *session) nasCommand() *cobra.Command {
 	var sf startFlags
 	cmd := &cobra.Command{
 		Use:   "nas [MODEL]",
-		Short: "Find the best subnetworks of a model, in depth and width, for every size",
-		Long: `Nas trains a model so that its subnetworks stay good, and searches these: which sub-blocks to keep, how wide
-each MLP is and, with --groups, how many KV heads each attention has. Then it quantizes one of them. Its steps
-have folders of their own below --out:
+		Short: "Search for smaller architectures by removing and narrowing layers",
+		Long: `Nas runs a neural architecture search. It trains a model so that its subnetworks perform well, and then
+searches for the best subnetwork at each size: which attention and MLP sub-blocks to keep, how wide each MLP
+is and, with --groups, how many KV heads each layer has. Finally it quantizes one subnetwork. Each step
+writes its output under --out:
 
   sorted       the model with its channels and KV heads sorted by importance (model sort)
-  first        a search over its subnetworks (run --space width), which also prices every part
-  tune         the training of good subnetworks of all sizes together (finetune --subnets first)
-  tuned        the resulting model (export --delta)
-  search       a search over its subnetworks, judged by the original (run --space width --teacher sorted);
-               the best one of --size is trained further (--heal)
-  subnet.gguf  that one as a model of its own (export)
-  quantized    a search over its quantization, judged by the original (run --deployable gguf --teacher sorted)
+  first        an initial search, which also estimates the KL cost of removing each part (run --space width)
+  tune         joint training of good subnetworks of all sizes (finetune --subnets first)
+  tuned        the trained model (export --delta)
+  search       a search over the trained model's subnetworks (run --space width --teacher sorted);
+               the best subnetwork within --size is then trained further (--heal)
+  subnet.gguf  that subnetwork as a standalone model (export)
+  quantized    a search for its quantization types (run --deployable gguf --teacher sorted)
 
-Interrupted jobs continue with --resume. jobs pause, resume, stop and extend reach the run or the training that
-is the current step. Every flag can also be a key of a YAML file given with -f.`,
+Use --resume to continue an interrupted job. The commands jobs pause, resume, stop and extend act on the
+current step. You can also put the flags in a YAML file and pass it with -f.`,
 		Example: `  paretopress nas --out subnets
   paretopress nas --model model.gguf --text corpus.txt --steps 200 --size 180MB --out subnets
   paretopress nas --model model.gguf --task arc.jsonl --objectives bytes,error --search linas
@@ -52,10 +53,10 @@ is the current step. Every flag can also be a key of a YAML file given with -f.`
 	f := cmd.Flags()
 	f.SortFlags = false
 	subnetsFlags(f, &jobs.Subnets{})
-	f.StringVarP(&sf.file, "file", "f", "", "YAML file with the job")
-	f.StringVar(&sf.Out, "out", "", "folder for all steps (default: runs/ID in the data folder)")
-	f.BoolVar(&sf.Resume, "resume", false, "resume the job in --out, or the same job as before")
-	f.BoolVar(&sf.Dry, "dry-run", false, "only print the job and what its steps take")
+	f.StringVarP(&sf.file, "file", "f", "", "read flags from this YAML `file`; flags on the command line take precedence")
+	f.StringVar(&sf.Out, "out", "", "output `directory` for all steps (default: runs/ID in the data directory)")
+	f.BoolVar(&sf.Resume, "resume", false, "resume the job in --out, or the earlier job that had the same settings")
+	f.BoolVar(&sf.Dry, "dry-run", false, "print the job's settings and an estimate for each step, without running it")
 	s.limitFlags(f)
 	s.storeFlag(f)
 	s.teamFlags(f)
@@ -67,28 +68,44 @@ is the current step. Every flag can also be a key of a YAML file given with -f.`
 // the keys in nas.yaml.
 func subnetsFlags(f *pflag.FlagSet, j *jobs.Subnets) {
 	f.StringVar(&j.Model, "model", j.Model, modelUsage+" (default builtin)")
-	f.StringVar(&j.Text, "text", j.Text, "text to train, search and test on, as run --text (default: a text that the model writes itself; the builtin model has one)")
-	f.StringVar(&j.Task, "task", j.Task, "multiple-choice questions for the final models of each search; with --objectives bytes,error the search over subnetworks goes by half of them, as run --fitness error")
-	f.IntSliceVar(&j.Widths, "widths", j.Widths, "as run --widths")
-	f.IntSliceVar(&j.Groups, "groups", j.Groups, "as run --groups")
-	f.StringSliceVar(&j.Objectives, "objectives", j.Objectives, "as run --objectives, for the search over the trained subnetworks; bytes are added where a later step needs the best of --size")
-	f.StringVar(&j.SpeedCommand, "speed-command", j.SpeedCommand, "as run --speed-command")
-	f.Float64Var(&j.Smallest, "smallest", j.Smallest, "as finetune --smallest (default 0.5)")
+	f.StringVar(&j.Text, "text", j.Text, "`files` with training and evaluation text, as for run --text (default: "+
+		"text that the model generates; the built-in model has its own text)")
+	f.StringVar(&j.Task, "task", j.Task, "`file` of multiple-choice questions to evaluate the final models of each "+
+		"search on; with --objectives bytes,error, half of the questions also guide the search")
+	f.IntSliceVar(&j.Widths, "widths", j.Widths, "numbers of channels that an MLP may be narrowed to in a width "+
+		"search (default: a quarter, a half and three quarters of its channels)")
+	f.IntSliceVar(&j.Groups, "groups", j.Groups, "numbers of KV heads that attention may be reduced to in a width "+
+		"search (default: keep all heads)")
+	f.StringSliceVar(&j.Objectives, "objectives", j.Objectives, "metrics of the Pareto front of trained "+
+		"subnetworks, named as for run --objectives. Unlike in run, listing error makes the search optimize "+
+		"accuracy on --task. bytes is added if a later step needs the best model within --size (default bytes,kl)")
+	f.StringVar(&j.SpeedCommand, "speed-command", j.SpeedCommand, "`command` that measures the prefill and decode "+
+		"speed of the GGUF file {}, such as 'llama-bench -o json -m {}' (default: time the evaluator itself)")
+	f.Float64Var(&j.Smallest, "smallest", j.Smallest, "size of the smallest subnetwork to train, as a `fraction` of "+
+		"all attention and MLP parameters (default 0.5)")
 	fractions(f, "smallest")
-	f.StringVar(&j.Method, "method", j.Method, "as finetune --method (default full)")
-	f.StringVar(&j.Search, "search", j.Search, "as run --method, for the search over the trained subnetworks: guided, or LLaMA-NAS's linas or nsga2 (default guided)")
-	f.IntVar(&j.Population, "population", j.Population, "as run --population, for that search")
-	f.IntVar(&j.Steps, "steps", j.Steps, "steps of the training of all subnetworks, and of the further training of one (default 70; builtin 20)")
-	tokensVar(f, &j.Budget, "budget", "tokens to evaluate candidates on in each search (default 524288; builtin 131072)")
-	f.StringVar(&j.Size, "size", j.Size, "largest size, in 16 bits, of the subnetwork that is trained further and quantized, such as 180MB (default: 70 % of the model's)")
-	f.BoolVar(&j.NoHeal, "no-heal", j.NoHeal, "do not train it further")
-	f.BoolVar(&j.NoQuantize, "no-quantize", j.NoQuantize, "do not quantize it")
-	f.IntVar(&j.SeqLen, "seq-len", j.SeqLen, "tokens per window (default 512)")
-	f.IntVar(&j.MaxWindows, "max-windows", j.MaxWindows, "windows of the text to use (0: all)")
-	f.Uint64Var(&j.Seed, "seed", j.Seed, "seed of every random choice")
-	f.StringVar(&j.Numerics, "numerics", j.Numerics, "exact or fast, as for run")
-	f.StringVar(&j.Bank, "bank", j.Bank, "folder that holds banks (default: banks in the data folder)")
-	f.StringVar(&j.Name, "name", j.Name, "name of the job (default: the model)")
+	f.StringVar(&j.Method, "method", j.Method, "fine-tuning method; see finetune --method (default full)")
+	f.StringVar(&j.Search, "search", j.Search, "method for searching the trained subnetworks: guided, or linas or "+
+		"nsga2 as in LLaMA-NAS (default guided, or linas if --objectives includes error)")
+	f.IntVar(&j.Population, "population", j.Population, "for nsga2 and linas: number of candidates per generation "+
+		"(default: depends on --budget)")
+	f.IntVar(&j.Steps, "steps", j.Steps, "number of steps for training all subnetworks, and again for healing the "+
+		"selected one (default 70; 20 for the built-in model)")
+	tokensVar(f, &j.Budget, "budget", "number of tokens that each search may evaluate candidates on (default "+
+		"524288; 131072 for the built-in model)")
+	f.StringVar(&j.Size, "size", j.Size, "maximum 16-bit `size` of the subnetwork that is selected for further "+
+		"training and quantization, such as 180MB (default: 70% of the model's size)")
+	f.BoolVar(&j.NoHeal, "no-heal", j.NoHeal, "do not train the selected subnetwork further")
+	f.BoolVar(&j.NoQuantize, "no-quantize", j.NoQuantize, "do not quantize the selected subnetwork")
+	f.IntVar(&j.SeqLen, "seq-len", j.SeqLen, "length in tokens of the windows that the text is split into (default 512)")
+	f.IntVar(&j.MaxWindows, "max-windows", j.MaxWindows, "maximum number of text windows to use (default: all)")
+	f.Uint64Var(&j.Seed, "seed", j.Seed, "random seed (default 0)")
+	f.StringVar(&j.Numerics, "numerics", j.Numerics, "arithmetic to use: exact (float32, identical results on every "+
+		"CPU) or fast (bfloat16 products, identical results on CPUs of the same kind) (default fast if the CPU "+
+		"has bfloat16 instructions, otherwise exact)")
+	f.StringVar(&j.Bank, "bank", j.Bank, "`directory` for banks, which cache compressed matrices and their "+
+		"estimated KL costs for later runs (default: banks/ in the data directory)")
+	f.StringVar(&j.Name, "name", j.Name, "`name` of the job (default: derived from the model)")
 }
 
 // nas starts or resumes a search for subnetworks and prints its results.
@@ -104,7 +121,7 @@ func (s *session) nas(ctx context.Context, r resolve.Request[jobs.Subnets], on l
 		if left, err := catalog.StepLeft(p.Folder, p.Job); err != nil {
 			return err
 		} else if left == "" {
-			s.Say("this job was done before; its results are below (--seed N searches again)")
+			s.Say("this job has already finished; its results are below (use another --seed to search again)")
 			return s.printer.PrintSubnets(p, nil, 0)
 		}
 	}

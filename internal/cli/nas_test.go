@@ -104,7 +104,7 @@ func TestNASRefuses(t *testing.T) {
 	t.Parallel()
 	env := dataEnv(t)
 	for want, bad := range map[string][]string{
-		"want different numbe": {"--widths", "0"},
+		"want distinct positi": {"--widths", "0"},
 		`"large"`:              {"--size", "large"},
 		"smallest subnetwork":  {"--size", "1MB"},
 		"error needs --task":   {"--objectives", "bytes,error"},

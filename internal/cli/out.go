@@ -69,7 +69,7 @@ func writeReport(flag, path string, data []byte) error {
 	case err != nil:
 		return fault.Usage("%s: %w", flag, err)
 	case len(old) > 0 && !replaces(data, old):
-		return fault.Usage("%s: %s is not a file that this command wrote: take another name, or remove it first", flag, path)
+		return fault.Usage("%s: %s is not a file that this command wrote: choose another name, or remove it first", flag, path)
 	}
 	return durable.Write(path, data)
 }

@@ -53,11 +53,11 @@ func TestHomeInPaths(t *testing.T) {
 
 // TestPathFlags checks that ~ is known in every flag that takes a path, by the words of its usage.
 func TestPathFlags(t *testing.T) {
-	others := []string{"target", "size", "speed-command", "fitness-command", "name", "deployable", "format", "runtime", "write", "split", "card", "cache-keys", "cache-type", "sizes", "upload", "pattern", "context", "check", "no-check", "license-link", "fold", "refine"} // about files, but no paths
+	others := []string{"target", "size", "speed-command", "fitness-command", "name", "deployable", "format", "runtime", "write", "split", "card", "cache-keys", "cache-type", "sizes", "upload", "pattern", "context", "check", "no-check", "license-link", "fold", "refine", "space", "evaluator", "store-cache", "address"} // about files, but no paths
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {
 		c.Flags().VisitAll(func(f *pflag.Flag) {
-			about := strings.Contains(f.Usage, "file") || strings.Contains(f.Usage, "folder")
+			about := strings.Contains(f.Usage, "file") || strings.Contains(f.Usage, "directory")
 			if f.Value.Type() == "string" && about && !slices.Contains(resolve.PathKeys, f.Name) && !slices.Contains(others, f.Name) {
 				t.Errorf("%s --%s: %s: is it a path?", c.CommandPath(), f.Name, f.Usage)
 			}

@@ -15,15 +15,18 @@ func (s *session) publishCommand() *cobra.Command {
 	var r publish.Request
 	var stale bool
 	cmd := &cobra.Command{
-		Use:   "publish (MODEL --out FOLDER | --stale [FOLDER...])",
-		Short: "Write a model in several sizes with a README, ready for the Hugging Face hub",
-		Long: `Publish fills a folder with GGUF files of a model in several sizes, an importance file, and a README that says
-how close each is to the original, which one to take and how to run it. A file named Q4_K_M has the size of
-that preset of llama.cpp, but its own mix of types. Nothing leaves this machine without --upload.
+		Use:   "publish (MODEL --out DIRECTORY | --stale [DIRECTORY...])",
+		Short: "Quantize a model to several sizes and prepare them for the Hugging Face Hub",
+		Long: `Publish creates a collection: a directory with GGUF files of a model in several sizes, an importance matrix
+and a README. The README says how close each file is to the original, which one to choose and how to run it.
+A file named Q4_K_M has the size of that llama.cpp preset, but its own combination of quantization types.
+Nothing is uploaded unless you give --upload.
 
-The same command goes on after Ctrl-C or a crash, makes only the sizes that the folder lacks, and makes all of
-them again if the model has changed. It ends with 0 if it has written or uploaded something, and with 4 if
-there was nothing new. --stale ends with 0 if it lists a collection, and with 4 if all are current.`,
+Repeat the command to resume after Ctrl-C or a crash. It creates only the sizes that are missing, or all of
+them if the model has changed.
+
+The exit code is 0 if something was written or uploaded, and 4 if there was nothing to do. With --stale, it
+is 0 if a collection is outdated, and 4 if all are up to date.`,
 		Example: `  paretopress publish hf:owner/name --sizes Q2_K,Q3_K_M,Q4_K_M,Q6_K --out name-GGUF
   paretopress publish hf:owner/name --out name-GGUF --upload me/name-GGUF
   paretopress publish --stale`,
@@ -42,7 +45,7 @@ there was nothing new. --stale ends with 0 if it lists a collection, and with 4 
 				cmd.Flags().Visit(func(f *pflag.Flag) { r.Given = append(r.Given, f.Name) })
 				return publish.Do(cmd.Context(), s.printer, r)
 			}
-			if err := only(cmd, "makes nothing", []string{"stale"}); err != nil {
+			if err := only(cmd, "only lists outdated collections", []string{"stale"}); err != nil {
 				return err
 			}
 			return publish.ListStale(cmd.Context(), s.resolver, args)
@@ -50,32 +53,51 @@ there was nothing new. --stale ends with 0 if it lists a collection, and with 4 
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&r.Sizes, "sizes", "", "presets of llama.cpp whose sizes the files have, or sizes such as 4.5GB; they are added to what the folder has (default for a new folder: "+publish.DefaultSizes+")")
-	f.StringVar(&r.Deployable, "deployable", "", "mlx: write a folder for MLX for each size, by default "+publish.DefaultMLXSizes+"; --upload is then the owner of a repository for each (default: gguf)")
-	f.StringVar(&r.Out, "out", "", "folder of the collection: a new one, or one that publish wrote")
-	f.StringVar(&r.Upload, "upload", "", "owner/name of a repository on the hub to upload the folder to, with the token in HF_TOKEN; it is created if necessary")
-	f.BoolVar(&r.Check, "check", false, "check how each file answers, as check does, and say so in the README; if one fails, nothing is uploaded")
-	f.BoolVar(&r.Private, "private", false, "create the repository as a private one, and refuse a public one (default: if the collection was private so far; else as the owner has set it on the hub, which is public unless an organization says otherwise)")
-	f.BoolVar(&r.Public, "public", false, "create the repository as a public one, and refuse a private one")
-	f.BoolVar(&stale, "stale", false, "list the collections whose model has a newer commit on the hub: those named, or all that were made with this data folder")
-	f.StringVar(&r.Pattern, "pattern", "", "name of the files (default: the folder's, or "+string(collection.DefaultPattern)+")")
-	f.StringVar(&r.Split, "split", "", "largest size of a file: a larger model is written in parts; 0: any (default: the folder's, or "+publish.DefaultSplit+"; the hub takes up to 500GB)")
-	f.StringVar(&r.Context, "context", "", "tokens of context that the advice on memory assumes, such as 32k (default: the folder's, or 8192, or as many as the model was trained for)")
-	f.StringVar(&r.BaseModel, "base-model", "", "owner/name of the original on the hub (default: what MODEL says)")
-	f.StringVar(&r.License, "license", "", "the hub's name of the licence, such as apache-2.0, or several with commas, or other (default: what MODEL says)")
-	f.StringVar(&r.LicenseName, "license-name", "", "name of a licence that the hub does not list (default: what MODEL says)")
-	f.StringVar(&r.LicenseLink, "license-link", "", "https address of the licence's text, or the name of a licence file, such as LICENSE (default: what MODEL says)")
-	f.StringArrayVar(&r.LicenseFiles, "license-file", nil, "file to publish with the model, such as LICENSE or NOTICE, beside those that MODEL has; may be repeated")
-	f.StringVar(&r.MMProj, "mmproj", "", "the model's part for pictures, as llama.cpp's converter writes it with --mmproj, to publish beside the files")
-	f.BoolVar(&r.Relabel, "relabel", false, "write a changed licence or base model into the keys of files that were uploaded, which --upload then sends again")
-	f.IntVar(&r.MaxWindows, "max-seqs", 64, "held-out windows that each file is measured on, at most")
-	f.BoolVar(&r.Force, "force", false, "replace a collection of another model or with other settings; upload to a repository that has other files")
+	f.StringVar(&r.Sizes, "sizes", "", "file `sizes` to add to the collection, as names of llama.cpp presets or as "+
+		"sizes such as 4.5GB (default: for a new collection, "+publish.DefaultSizes+")")
+	f.StringVar(&r.Deployable, "deployable", "", "`runtime` to publish for: gguf or mlx. With mlx, the default sizes are "+publish.DefaultMLXSizes+", each size gets its own "+
+		"repository, and --upload names only the owner (default: gguf)")
+	f.StringVar(&r.Out, "out", "", "`directory` of the collection, either new or written by an earlier publish "+
+		"(required, except with --stale)")
+	f.StringVar(&r.Upload, "upload", "", "upload the collection to this Hugging Face Hub `repository` (owner/name), "+
+		"creating it if necessary; the access token is read from HF_TOKEN")
+	f.BoolVar(&r.Check, "check", false, "run paretopress check on each file and add the results to the README; if a "+
+		"file fails, nothing is uploaded")
+	f.BoolVar(&r.Private, "private", false, "create a private repository, and refuse to upload to a public one "+
+		"(default: a private collection stays private; otherwise the owner's setting on the Hub applies, which is "+
+		"usually public)")
+	f.BoolVar(&r.Public, "public", false, "create a public repository, and refuse to upload to a private one")
+	f.BoolVar(&stale, "stale", false, "list the collections whose source model has a newer commit on the Hub; "+
+		"without arguments, check all collections made with this data directory")
+	f.StringVar(&r.Pattern, "pattern", "", "`pattern` for the file names (default: the collection's previous setting, otherwise "+string(collection.DefaultPattern)+")")
+	f.StringVar(&r.Split, "split", "", "split files into parts of at most this `size`; 0 disables splitting "+
+		"(default: the collection's previous setting, otherwise "+publish.DefaultSplit+"; the Hub accepts up to 500GB)")
+	f.StringVar(&r.Context, "context", "", "context length in `tokens` for the README's memory estimates, such as "+
+		"32k (default: the collection's previous setting, otherwise 8192 or the model's training context if that is shorter)")
+	f.StringVar(&r.BaseModel, "base-model", "", "Hub `repository` (owner/name) of the original model (default: taken from MODEL)")
+	f.StringVar(&r.License, "license", "", "the Hub's license identifier, such as apache-2.0 or other; separate "+
+		"several with commas (default: taken from MODEL)")
+	f.StringVar(&r.LicenseName, "license-name", "", "`name` of a license that the Hub does not list (default: taken from MODEL)")
+	f.StringVar(&r.LicenseLink, "license-link", "", "HTTPS URL of the license text, or the name of a license file "+
+		"such as LICENSE (default: taken from MODEL)")
+	f.StringArrayVar(&r.LicenseFiles, "license-file", nil, "license `file` to publish in addition to those of "+
+		"MODEL, such as LICENSE or NOTICE; may be repeated")
+	f.StringVar(&r.MMProj, "mmproj", "", "vision encoder `file` to publish with the model, as written by "+
+		"llama.cpp's converter with --mmproj")
+	f.BoolVar(&r.Relabel, "relabel", false, "write a changed license or base model into the metadata of files that "+
+		"are already uploaded; --upload then uploads them again")
+	f.IntVar(&r.MaxWindows, "max-seqs", 64, "maximum number of held-out text windows to evaluate each file on")
+	f.BoolVar(&r.Force, "force", false, "replace a collection made from another model or with other settings, and "+
+		"allow uploading to a repository that contains other files")
 	all := pflag.NewFlagSet("job", pflag.ContinueOnError)
 	jobFlags(all, &jobs.Run{})
 	all.Lookup("model").Usage = modelUsage
-	all.Lookup("time").Usage = "time to make the first files better in, such as 8h, by refining them and, where that pays, by a search (default: none)"
-	all.Lookup("refine").Usage = "tokens to refine each file on, such as 64k, or auto (default: none, or auto with --time or --budget)"
-	all.Lookup("budget").Usage = "tokens that such a search may evaluate candidates on, such as 2M (default: no search)"
+	all.Lookup("time").Usage = "time to spend improving the initial files, such as 8h, by refinement and, if it is " +
+		"likely to help, by a search (default: none)"
+	all.Lookup("refine").Usage = "number of `tokens` to refine each file on, such as 64k, or auto (default: none, " +
+		"or auto with --time or --budget)"
+	all.Lookup("budget").Usage = "number of tokens that a search for better files may evaluate candidates on, such " +
+		"as 2M (default: no search)"
 	for _, name := range publish.RunKeys {
 		f.AddFlag(all.Lookup(name))
 	}

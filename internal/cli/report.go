@@ -43,7 +43,7 @@ func (s *session) addBaselines(ctx context.Context, folder string) error {
 	if err != nil || n == 0 {
 		return err
 	}
-	s.Say("measuring %d baselines that the run had no time for (--quick leaves them out)", n)
+	s.Say("measuring %d baselines that the run had no time for (--quick skips them)", n)
 	w := s.launcher.Workbench()
 	defer func() { _ = w.Close() }()
 	err = s.Step("baselines", func(report payload.Reporter) error { return w.Compare(ctx, folder, report) })
@@ -51,7 +51,7 @@ func (s *session) addBaselines(ctx context.Context, folder string) error {
 		return ctx.Err()
 	}
 	if err != nil {
-		s.Say("warning the report is without some baselines: %s", ui.OneLine(err))
+		s.Say("warning some baselines are missing from the report: %s", ui.OneLine(err))
 	}
 	return nil
 }
@@ -62,32 +62,37 @@ func (s *session) reportCommand() *cobra.Command {
 	var point string
 	cmd := &cobra.Command{
 		Use:   "report RUN… [FILE.gguf…]",
-		Short: "Write the results of runs as a page with plots, a picture or a table",
-		Long: `Report writes a page that needs no network: size against quality of what runs have found and of their baselines,
-the levels of every part, what these cost, the search, and the commands that repeat and export. Every run
-writes one for itself when it ends. Report first measures the baselines for which a run had no time, and front
-then shows them too. --plot writes the first plot and --map the levels of every part as figures for print,
-and --csv a table of all evaluations.
+		Short: "Write the results of runs as an HTML report, plots or a CSV table",
+		Long: `Report writes a self-contained HTML page. It plots size against quality for the models that the runs found
+and for their baselines. It also shows how each matrix is compressed, its estimated KL cost, the progress of
+the search, and the commands to repeat the run and export its models. Every run writes this report when it
+ends.
 
-Other GGUF files or folders of the same model, here or on the hub (hf:owner/name/file.gguf), are measured as
-the first run measures its own, and drawn with their names.`,
+Report first measures any baselines that the run skipped for lack of time. Afterward, paretopress front
+lists them too. Use --plot and --map for printable figures, and --csv for a table of all evaluations.
+
+To compare with other quantizations of the same model, add their GGUF files or checkpoints, either local or
+on the Hugging Face Hub (hf:owner/name/file.gguf). They are evaluated in the same way as the first run's
+models, and labeled in the plot.`,
 		Example: `  paretopress report my-run
   paretopress report my-run theirs-Q4_K_M.gguf hf:owner/name-GGUF/name-IQ4_XS.gguf
   paretopress report run-a run-b --out compared.html
   paretopress report my-run --plot front.pdf --map layers.pdf --csv evaluations.csv`,
-		Args: someArgs("the ids or the folders of runs"),
+		Args: someArgs("the IDs or directories of runs"),
 		RunE: func(cmd *cobra.Command, args []string) error { return s.report(cmd.Context(), args, to, point, quick) },
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&to.html, "out", "", "HTML file to write (default: report.html in the folder of a single run, if no other file is asked for)")
-	f.StringVar(&to.plot, "plot", "", "figure to write, .svg, .pdf or .png: size against KL")
-	f.StringVar(&to.layers, "map", "", "figure to write, .svg, .pdf or .png: the level of every part, by block")
-	f.StringVar(&point, "point", "", "model that the map shows and the page opens with: an id, or size=90MB (default: best)")
-	f.StringVar(&to.png, "png", "", "as --plot, and PNG if the name has none of its extensions")
-	f.StringVar(&to.svg, "svg", "", "as --plot, and SVG if the name has none of its extensions")
-	f.StringVar(&to.csv, "csv", "", "CSV file to write: all evaluations")
-	f.BoolVar(&quick, "quick", false, "measure no further baselines")
+	f.StringVar(&to.html, "out", "", "HTML `file` to write (default: report.html in the run directory, if you give "+
+		"one run and request no other output)")
+	f.StringVar(&to.plot, "plot", "", "plot size against KL divergence in this .svg, .pdf or .png `file`")
+	f.StringVar(&to.layers, "map", "", "draw a map of how each matrix of each layer is compressed in this .svg, .pdf or .png `file`")
+	f.StringVar(&point, "point", "", "model to show in the map and when the page opens: an ID from paretopress "+
+		"front, or a size such as size=90MB (default: best)")
+	f.StringVar(&to.png, "png", "", "like --plot, but write PNG if the `file` name has no known image extension")
+	f.StringVar(&to.svg, "svg", "", "like --plot, but write SVG if the `file` name has no known image extension")
+	f.StringVar(&to.csv, "csv", "", "write all evaluations to this CSV `file`")
+	f.BoolVar(&quick, "quick", false, "do not measure the baselines that the run skipped")
 	s.llamaFlag(f)
 	s.limitFlags(f)
 	return cmd
@@ -115,10 +120,11 @@ func (s *session) report(ctx context.Context, names []string, to reportFiles, po
 	}
 	refs := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isModelFile(name) })
 	if names = slices.DeleteFunc(names, isModelFile); len(names) == 0 {
-		return fault.Usage("a report shows GGUF files only beside a run: name a run too, or compare the files with: paretopress check FILE… --teacher ORIGINAL")
+		return fault.Usage("a report can only compare GGUF files with a run: name a run too, or compare the files " +
+			"with: paretopress check FILE… --teacher ORIGINAL")
 	}
 	if to == (reportFiles{}) && len(names) > 1 {
-		return fault.BadSetting("out", "several runs need the name of a file")
+		return fault.BadSetting("out", "a report of several runs needs an output file name")
 	}
 	var runs []report.Run
 	var others []report.Model

@@ -113,7 +113,7 @@ func (s *session) printOthers(run report.Run, others []report.Model) {
 		add(m.Name, m)
 	}
 	ui.Table(s.Stdout, []string{"FILE", ">SIZE", ">KL", ""}, rows)
-	s.Printf("KL in nats per token, of the weights alone, on the run's held-out text\n\n")
+	s.Printf("KL divergence is in nats per token on the run's held-out text, without activation quantization\n\n")
 	for _, m := range others {
 		if m.Worth != "" {
 			s.Printf("%s is %s. %s\n", m.Name, m.Closeness, m.Worth)

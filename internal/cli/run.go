@@ -22,14 +22,18 @@ func (s *session) runCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "run [MODEL]",
-		Short: "Compress a model and measure how close it stays to the original",
-		Long: `Run finds out which parts of a model need how many bits, writes the best file of the size that you ask for,
-and measures on held-out text how close its predictions are to the original's. It writes GGUF files for
-llama.cpp unless --deployable names another runtime. Without flags it compresses the small builtin model.
+		Short: "Quantize or prune a model, and measure how close it stays to the original",
+		Long: `Run quantizes a model to the size that you ask for. It measures how sensitive each matrix is, chooses a
+quantization type for each, and measures on held-out text how close the result is to the original. It writes
+a GGUF file for llama.cpp unless --deployable names another runtime. Without arguments, it compresses the
+small built-in model.
 
-Interrupted runs continue with --resume. Every flag can also be a key of a YAML file given with -f; flags on
-the command line win. The job runs on the Temporal server of the data folder or of --address; without one,
-the command starts its own.`,
+At the end, run measures the file's speed and checks that it answers prompts like the original. --no-check
+and --quick skip this check. So does --json, unless you add --no-check=false or --detach.
+
+Use --resume to continue an interrupted run. You can also put the flags in a YAML file and pass it with -f.
+The job runs on the Temporal server at --address, or on the data directory's server. If there is neither,
+run starts its own.`,
 		Example: `  paretopress run
   paretopress run --model model.gguf --size 90MB
   paretopress run --model hf:owner/name --text corpus.txt --size 4.5GB,6GB --time 2h
@@ -41,7 +45,7 @@ the command starts its own.`,
 			flags := cmd.Flags()
 			for _, name := range []string{"size", "memory"} {
 				if f := flags.Lookup(name); f.Changed && strings.TrimSpace(f.Value.String()) == "" { // a variable that is not set
-					return fault.Usage("--%s: it is empty; want one like 4.5GB", name)
+					return fault.Usage("--%s: the value is empty; give a size such as 4.5GB", name)
 				}
 			}
 			if flags.Changed("bpw") && !(r.BPW > 0) {
@@ -61,19 +65,26 @@ the command starts its own.`,
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&r.Size, "size", "", "write a GGUF file of at most this size, such as 4.5GB, or that of a preset, Q4_K_M (4bit: a folder for MLX); or several: 4.5GB,6GB")
-	f.Float64Var(&r.BPW, "bpw", 0, "the same by bits per weight, such as 4.25")
+	f.StringVar(&r.Size, "size", "", "maximum `size` of the output, such as 4.5GB, or a preset whose size to match, "+
+		"such as Q4_K_M (GGUF) or 4bit (MLX); separate several sizes with commas")
+	f.Float64Var(&r.BPW, "bpw", 0, "maximum size in bits per weight, such as 4.25, as an alternative to --size")
 	jobFlags(f, &jobs.Run{})
-	f.StringVarP(&sf.file, "file", "f", "", "YAML file with the flags of the job")
-	f.StringVar(&sf.Out, "out", "", "folder of the run (default: runs/ID in the data folder), or a name that ends in .gguf for its file")
-	f.BoolVar(&sf.Resume, "resume", false, "continue the run in --out, or the same job as before")
-	f.BoolVar(&quick, "quick", false, "stop at the first file, before any candidate is evaluated; --resume continues from there")
-	f.BoolVar(&detach, "detach", false, "hand the job to a server that stays, print its id and end; with --store this machine is not needed any more")
+	f.StringVarP(&sf.file, "file", "f", "", "read flags from this YAML `file`; flags on the command line take precedence")
+	f.StringVar(&sf.Out, "out", "", "`path` of the run directory, or of the output file if it ends in .gguf "+
+		"(default: runs/ID in the data directory)")
+	f.BoolVar(&sf.Resume, "resume", false, "resume the job in --out, or the earlier job that had the same settings")
+	f.BoolVar(&quick, "quick", false, "stop after writing the initial file, without search or refinement; --resume continues from there")
+	f.BoolVar(&detach, "detach", false, "submit the job to a running server, print its ID and exit; with --store, "+
+		"the job no longer needs this machine")
 	s.teamFlags(f)
-	f.BoolVar(&r.Force, "force", false, "compress a model even if it fits into --size or --memory as it is")
-	f.BoolVar(&sf.Dry, "dry-run", false, "print the job, how long it will take and the disk space it needs, and stop; weights on the hub are not downloaded")
-	f.BoolVar(&r.NoCheck, "no-check", false, "do not time the files at the end, nor check whether they answer as the original does (default with --quick, and with --json unless the job is detached)")
-	f.BoolVarP(&s.printer.Verbose, "verbose", "v", false, "end with the tables of all measured models, as front prints them, in place of three lines")
+	f.BoolVar(&r.Force, "force", false, "compress the model even if it already fits into --size or --memory")
+	f.BoolVar(&sf.Dry, "dry-run", false, "print the job's settings and its estimated time and disk space, without "+
+		"running it or downloading weights")
+	f.BoolVar(&r.NoCheck, "no-check", false, "skip the final check, which measures the files' speed and compares "+
+		"their answers with the original's; use --no-check=false to keep the check with --json (default: off, but "+
+		"on with --quick, and with --json unless you give --detach)")
+	f.BoolVarP(&s.printer.Verbose, "verbose", "v", false, "print tables of all evaluated models at the end, as "+
+		"paretopress front does, instead of a short summary")
 	s.limitFlags(f)
 	s.llamaFlag(f)
 	s.storeFlag(f)

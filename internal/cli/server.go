@@ -14,20 +14,24 @@ func (s *session) serverCommand() *cobra.Command {
 	d := new(launch.Daemon)
 	cmd := &cobra.Command{
 		Use:   "server",
-		Short: "Run the Temporal server and its UI on the data folder, with a worker",
-		Long: `Server runs a Temporal server and its UI on the data folder, reachable from this machine only unless --ip says
-otherwise, and workers that carry jobs out. Jobs continue when the terminals that started them close, and when a server that was stopped or
-killed is started again.`,
+		Short: "Run a Temporal server with its web UI and a worker",
+		Long: `Server runs a Temporal server, its web UI, and workers that execute jobs. It keeps its state in the data
+directory, and accepts only local connections unless you set --ip.
+
+Jobs keep running after you close the terminal that submitted them. If the server is stopped or killed, they
+resume when you start it again.`,
 		Args: exactArgs(0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.launcher.Stay(cmd.Context(), d, func() error { return s.launcher.RunServer(cmd.Context(), o, workers) })
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.IP, "ip", "127.0.0.1", "address to listen on, for workers and runs on other machines; whoever reaches it can start jobs and read their results")
-	f.IntVar(&o.Port, "port", summary.DefaultPort, "port of the server (0: a free one)")
-	f.IntVar(&o.UIPort, "ui-port", summary.DefaultUIPort, "port of the UI (0: a free one)")
-	f.IntVar(&workers, "workers", 1, "evaluations at once in this process (0: none, paretopress worker does them)")
+	f.StringVar(&o.IP, "ip", "127.0.0.1", "IP `address` to listen on; set it to let other machines connect, but "+
+		"note that anyone who can connect can start jobs and read their results")
+	f.IntVar(&o.Port, "port", summary.DefaultPort, "port of the Temporal server; 0 picks a free port")
+	f.IntVar(&o.UIPort, "ui-port", summary.DefaultUIPort, "port of the web UI; 0 picks a free port")
+	f.IntVar(&workers, "workers", 1, "number of parallel evaluations in this process; with 0, they are left to "+
+		"paretopress worker processes")
 	daemonFlags(cmd, d)
 	s.limitFlags(f)
 	s.storeFlag(f)

@@ -20,21 +20,22 @@ import (
 
 func (s *session) storeCommand() *cobra.Command {
 	list := func(cmd *cobra.Command, _ []string) error { return s.storeList(cmd.Context()) }
-	cmd := &cobra.Command{Use: "store", Short: "List what a store holds, and remove what no job needs any more", Args: exactArgs(0, ""), RunE: list}
+	cmd := &cobra.Command{Use: "store", Short: "List or clean up the store through which machines share files", Args: exactArgs(0, ""), RunE: list}
 	s.storeFlag(cmd.PersistentFlags())
 	age, dry := 30*24*time.Hour, false
 	prune := &cobra.Command{
 		Use: "prune [RUN...]", Short: "Remove finished jobs, and the models, banks and files that no other job needs",
-		Long: `Prune removes the folders of finished jobs from the store, with their files, and what no job that stays needs.
-Nothing goes that an unfinished job needs, be it at work, failed or cancelled. To give such a job up, name it.
+		Long: `Prune removes finished jobs and their files from the store, along with everything that no remaining job
+needs. It keeps whatever an unfinished job needs, whether that job is running, failed or canceled. To remove
+a failed or canceled job, give its ID.
 
-Give it the server too (--address), since trainings and runs of earlier versions may be at work without saying in the
-store what they need.`,
+Also pass the server's --address. Training jobs and runs started by earlier versions may be running without
+having recorded in the store which files they need.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return s.storePrune(cmd.Context(), age, args, dry) },
 	}
-	durationVar(prune.Flags(), &age, "older-than", "age from which finished jobs and unneeded objects go, such as 7d or 0s")
-	prune.Flags().BoolVar(&dry, "dry-run", false, "say what would be removed")
-	cmd.AddCommand(&cobra.Command{Use: "ls", Short: "List the jobs in the store, and its size", Args: exactArgs(0, ""), RunE: list}, prune)
+	durationVar(prune.Flags(), &age, "older-than", "remove only finished jobs and unused objects older than this, such as 7d or 0s")
+	prune.Flags().BoolVar(&dry, "dry-run", false, "print what would be removed, without removing it")
+	cmd.AddCommand(&cobra.Command{Use: "ls", Short: "List the jobs in the store and the space that it uses", Args: exactArgs(0, ""), RunE: list}, prune)
 	return cmd
 }
 
@@ -104,7 +105,7 @@ func (s *session) storePrune(ctx context.Context, age time.Duration, drop []stri
 		return err
 	}
 	if len(r.Unknown) > 0 {
-		s.Say("models, banks and files stay, since the store does not say what these jobs at work need: %s", strings.Join(r.Unknown, ", "))
+		s.Say("models, banks and files are kept, because the store does not record which of them these running jobs need: %s", strings.Join(r.Unknown, ", "))
 	}
 	if s.JSON {
 		return s.PrintJSON(r)
@@ -127,7 +128,7 @@ func (s *session) planPruning(ctx context.Context, p remote.Pruning) (r remote.R
 	}
 	for _, id := range p.Drop {
 		if slices.Contains(p.Running, id) {
-			return r, fault.Usage("%s is at work; end it first: paretopress jobs cancel %[1]s%s", id, s.launcher.ServerFlags())
+			return r, fault.Usage("%s is still running; cancel it first: paretopress jobs cancel %[1]s%s", id, s.launcher.ServerFlags())
 		}
 		if !slices.ContainsFunc(v.Holders, func(h remote.Holder) bool { return h.ID == id }) {
 			return r, fault.Usage("the store has no job %s; paretopress store ls lists them", id)
@@ -140,7 +141,7 @@ func (s *session) planPruning(ctx context.Context, p remote.Pruning) (r remote.R
 func (s *session) runningJobs(ctx context.Context) (ids []string, err error) {
 	b, err := s.launcher.Connect(ctx)
 	if errors.Is(err, launch.ErrNoServer) {
-		s.Say("no server is named, so only the store says which jobs are unfinished")
+		s.Say("no server was given, so unfinished jobs are identified from the store alone")
 		return nil, nil
 	}
 	if err != nil {

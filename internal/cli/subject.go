@@ -18,7 +18,7 @@ import (
 // arguments.
 func runAndPoint(cmd *cobra.Command, args []string) error {
 	if len(args) > 2 {
-		return fault.Usage("%s takes a run and a point of it, or a model; see %s --help", cmd.CommandPath(), cmd.CommandPath())
+		return fault.Usage("%s takes either a run and an optional point on its Pareto front, or a model; see %s --help", cmd.CommandPath(), cmd.CommandPath())
 	}
 	return nil
 }
@@ -37,7 +37,7 @@ func (s *session) subject(cmd *cobra.Command, args []string, model *string) ([]s
 		if len(s.catalog.IDsLike(name)) > 0 {
 			return []string{name, "best"}, nil
 		}
-		return nil, fault.Usage("there is no run %s (paretopress jobs list shows them; give the folder of one that was moved), and %s", name, resolve.Absent(name))
+		return nil, fault.Usage("there is no run %s (paretopress jobs list shows all runs; if you moved it, give its directory), and %s", name, resolve.Absent(name))
 	}
 	err := modelArgument(cmd, args)
 	*model = name

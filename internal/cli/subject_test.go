@@ -28,7 +28,7 @@ func TestSubject(t *testing.T) {
 		{args: []string{"hf:o/n"}, model: "hf:o/n"},
 		{args: []string{"o/n"}, model: "o/n"},
 		{args: []string{s.catalog.Data}, model: s.catalog.Data},
-		{args: []string{"a-ran"}, model: jobs.Builtin, err: "there is no run a-ran (paretopress jobs list shows them; give the folder of one that was moved), and there is no file"},
+		{args: []string{"a-ran"}, model: jobs.Builtin, err: "there is no run a-ran (paretopress jobs list shows all runs; if you moved it, give its directory), and there is no file"},
 		{args: []string{filepath.Join(s.catalog.Data, "x.gguf")}, model: jobs.Builtin, err: "no file or directory"},
 	} {
 		model := jobs.Builtin

@@ -30,11 +30,14 @@ func (s *session) surveyCommand() *cobra.Command {
 	var o surveyFlags
 	cmd := &cobra.Command{
 		Use:   "survey",
-		Short: "Show what every level costs in every kind of module, and which are worth having",
-		Long: `Survey builds the levels of some blocks of a model and prints the KL divergence that each level would cause in
-all modules of a kind. These are the prices that a search begins with: no candidate is evaluated. A star marks
-levels that are the best choice for some size. Those in parentheses are not worth having: another level is no
-larger and costs no more. The levels stay in the bank, where runs of the same model and text find them.`,
+		Short: "Estimate the KL cost of each level for each kind of module",
+		Long: `Survey shows which levels (ways to compress a matrix) are useful for a model. It builds them for a sample of
+layers, and estimates the KL divergence that each level would cause if all modules of one kind used it. A
+search starts from the same estimates. No candidate model is evaluated.
+
+A star marks a level that is the best choice at some size. Parentheses mark a level that is never useful,
+because another is at least as small and as accurate. The levels stay in the bank, where runs with the same
+model and calibration data reuse them.`,
 		Example: `  paretopress bank survey --plot survey.svg
   paretopress bank survey --model model.gguf --text corpus.txt --levels cd-q4_K,cd-iq4_xs,awq-4b-g128,squeeze-4b`,
 		Args: exactArgs(0, ""),
@@ -42,9 +45,10 @@ larger and costs no more. The levels stay in the bank, where runs of the same mo
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringSliceVar(&o.levels, "levels", nil, "levels to compare, as bank levels names them (default: integers in groups as the quant space and vLLM have them, and all types of ggml, by --quant-method)")
-	f.IntVar(&o.blocks, "blocks", 6, "number of blocks to look at, spread over the model")
-	f.StringVar(&o.plot, "plot", "", "file for a plot: .svg, .png or .pdf")
+	f.StringSliceVar(&o.levels, "levels", nil, "levels to compare, named as in bank levels (default: the grouped "+
+		"integer formats of --space quant and vLLM, and all GGUF quantization types, built with --quant-method)")
+	f.IntVar(&o.blocks, "blocks", 6, "number of layers to sample, spread across the model")
+	f.StringVar(&o.plot, "plot", "", "write a plot to this .svg, .png or .pdf `file`")
 	all := pflag.NewFlagSet("job", pflag.ContinueOnError)
 	jobFlags(all, &jobs.Run{})
 	for _, name := range []string{"model", "text", "quant-method", "bits", "group", "seq-len", "max-windows", "calibration-tokens", "numerics", "bank"} {
@@ -62,7 +66,7 @@ func (s *session) bankSurvey(ctx context.Context, flags *pflag.FlagSet, o survey
 	for _, name := range o.levels {
 		l, err := level.Parse(name)
 		if err == nil && (!l.Stored() || l.Narrower()) {
-			err = fmt.Errorf("level %s does not say how weights are stored", name)
+			err = fmt.Errorf("level %s cannot be surveyed, because it is not a storage format for weights", name)
 		}
 		if err != nil {
 			return fault.BadSetting("levels", "%w", err)
@@ -132,7 +136,8 @@ func (s *session) printSurvey(survey *report.Survey) {
 		cells = append(cells, append([]string{r.name, fmt.Sprintf("%.3f", r.bits)}, r.cells...))
 	}
 	ui.Table(s.Stdout, head, cells)
-	s.Printf("estimated KL from the original model, nats per token, if all modules of a kind have the level; * pays for some size, () another level is no larger and better\n\n")
+	s.Printf("Values are the estimated KL divergence, in nats per token, if all modules of a kind use the level.\n* " +
+		"marks the best choice at some size; () means that another level is better and no larger.\n\n")
 	var menus [][]string
 	for _, kind := range survey.Kinds {
 		var names []string
@@ -143,5 +148,5 @@ func (s *session) printSurvey(survey *report.Survey) {
 		}
 		menus = append(menus, []string{kind.Name, strings.Join(names, ",")})
 	}
-	ui.Table(s.Stdout, []string{"MENU", "LEVELS"}, menus)
+	ui.Table(s.Stdout, []string{"MODULES", "USEFUL LEVELS"}, menus)
 }

@@ -18,7 +18,7 @@ func TestBankSurvey(t *testing.T) {
 	if r.code != 0 {
 		t.Fatalf("exit code %d: %s", r.code, r.err)
 	}
-	for _, want := range []string{"LEVEL", "DOWN", "EMBED_TOKENS", "rtn-4b-g64", "MENU", "\nall "} {
+	for _, want := range []string{"LEVEL", "DOWN", "EMBED_TOKENS", "rtn-4b-g64", "USEFUL LEVELS", "\nall "} {
 		if !strings.Contains(r.out, want) {
 			t.Errorf("no %q in\n%s", want, r.out)
 		}

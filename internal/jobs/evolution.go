@@ -34,7 +34,7 @@ func (j Run) validateEvolution() error {
 	keys, values := j.evoPressKeys()
 	for i, key := range keys {
 		if j.Method != MethodEvoPress {
-			return fault.Setting(key, "it is for --method %s", MethodEvoPress)
+			return fault.Setting(key, "this setting needs --method %s", MethodEvoPress)
 		}
 		if n := slices.Min(values[i]); n < 1 {
 			return fault.Setting(key, "%d, want at least 1", n)
@@ -42,13 +42,13 @@ func (j Run) validateEvolution() error {
 	}
 	switch n := len(j.Survivors); {
 	case j.Generations != 0 && (j.Method == MethodGuided || j.Method == MethodRandom):
-		return fault.Setting("generations", "it is for --method %s, %s and %s", MethodEvoPress, MethodNSGA2, MethodLINAS)
+		return fault.Setting("generations", "this setting needs --method %s, %s or %s", MethodEvoPress, MethodNSGA2, MethodLINAS)
 	case j.Generations < 0:
 		return fault.Setting("generations", "%d, want at least 1", j.Generations)
 	case n > 0 && j.Survivors[n-1] != 1:
-		return fault.Setting("survivors", "the last stage keeps one candidate, the next parent, as in 8,2,1")
+		return fault.Setting("survivors", "the last stage must keep exactly one candidate, which becomes the next parent, as in 8,2,1")
 	case j.Population != 0 && j.Method != MethodNSGA2 && j.Method != MethodLINAS:
-		return fault.Setting("population", "it is for --method %s and %s", MethodNSGA2, MethodLINAS)
+		return fault.Setting("population", "this setting needs --method %s or %s", MethodNSGA2, MethodLINAS)
 	}
 	return nil
 }

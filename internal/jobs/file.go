@@ -45,7 +45,7 @@ func plainErrors(all []string) string {
 	const most = 3
 	text := ""
 	for i, e := range all[:min(len(all), most)] {
-		e = strings.NewReplacer("field ", "there is no setting ", "cannot unmarshal !!", "a value of another kind is wanted than the ").Replace(goTypes.ReplaceAllString(e, ""))
+		e = strings.NewReplacer("field ", "there is no setting ", "cannot unmarshal !!", "the setting needs a different type of value than the ").Replace(goTypes.ReplaceAllString(e, ""))
 		text += strings.Repeat("; ", min(i, 1)) + e
 	}
 	if len(all) > most {
@@ -96,7 +96,7 @@ func plainNumbers(data []byte, job reflect.Type) []byte {
 // [Run.Memory] is what that leaves to the weights, once that is known. If the folder has no
 // job, the error matches [fs.ErrNotExist]. If the job is invalid, it matches [fault.ErrJob].
 func ReadRun(folder string) (Run, error) {
-	j, err := read[Run](folder, jobdir.RunJob, "run folder")
+	j, err := read[Run](folder, jobdir.RunJob, "run directory")
 	if err != nil {
 		return j, err
 	}
@@ -112,7 +112,7 @@ func ReadRun(folder string) (Run, error) {
 
 // ReadTraining reads the job of a training folder, like [ReadRun] for a run folder.
 func ReadTraining(folder string) (Training, error) {
-	j, err := read[Training](folder, jobdir.TrainingJob, "training folder")
+	j, err := read[Training](folder, jobdir.TrainingJob, "training directory")
 	if err != nil {
 		return j, err
 	}
@@ -122,7 +122,7 @@ func ReadTraining(folder string) (Training, error) {
 
 // ReadSubnets reads the job of a folder of nas, like [ReadRun] for a run folder.
 func ReadSubnets(folder string) (Subnets, error) {
-	j, err := read[Subnets](folder, jobdir.SubnetsJob, "folder of nas")
+	j, err := read[Subnets](folder, jobdir.SubnetsJob, "nas directory")
 	if err != nil {
 		return j, err
 	}
@@ -146,7 +146,7 @@ func (j Run) Named(folder string) Run {
 
 // MoveModels notes in a run folder where its model and its teacher are now.
 func MoveModels(folder, model, teacher string) error {
-	j, err := read[Run](folder, jobdir.RunJob, "run folder")
+	j, err := read[Run](folder, jobdir.RunJob, "run directory")
 	if err != nil {
 		return err
 	}
@@ -202,7 +202,7 @@ func write(folder, file string, job any) error {
 // UserFiles returns the names in a run folder that a run may give to its copies of inputs, but this
 // run has not: a file with such a name is the user's. If the job cannot be read, all of them are.
 func UserFiles(folder string) (names []string) {
-	j, err := read[Run](folder, jobdir.RunJob, "run folder")
+	j, err := read[Run](folder, jobdir.RunJob, "run directory")
 	if err != nil || !j.WritesText() {
 		names = append(names, jobdir.Text)
 	}

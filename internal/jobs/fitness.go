@@ -103,7 +103,7 @@ func (j Run) NoteFitnessLimit(folder string) error {
 	if j.FitnessLimit == 0 {
 		return nil
 	}
-	was, err := read[Run](folder, jobdir.RunJob, "run folder")
+	was, err := read[Run](folder, jobdir.RunJob, "run directory")
 	if err != nil || was.FitnessLimit == j.FitnessLimit {
 		return err
 	}
@@ -116,25 +116,27 @@ func (j Run) validateFitness() error {
 	f, has := j.Goal(), j.FitnessCommand != ""
 	switch {
 	case has && (!f.Own() || f.Name() == ""):
-		return fault.Setting("fitness", "want the name of a number that --fitness-command prints, such as joules or max:accuracy; kl, nll, error and bytes are this program's")
+		return fault.Setting("fitness", "want the name of a metric that --fitness-command prints, such as joules or "+
+			"max:accuracy; the names kl, nll, error and bytes are reserved")
 	case !has && !f.OnText() && j.Fitness != objective.Error.Name:
 		return fault.Setting("fitness", "%q is not kl, nll, perplexity or error, and there is no --fitness-command that could print it", j.Fitness)
 	case !has && j.FitnessLimit != 0, j.FitnessLimit < 0:
-		return fault.Setting("fitness-limit", "it is the time that --fitness-command may take, more than 0")
+		return fault.Setting("fitness-limit", "this timeout needs --fitness-command and must be more than 0")
 	case j.Fitness == objective.Error.Name && j.Task == "":
-		return fault.Setting("fitness", "error needs --task; for an accuracy of your own, give --fitness-command")
+		return fault.Setting("fitness", "error needs --task; to measure accuracy with your own script, give --fitness-command")
 	case j.Fitness != "" && j.Method == MethodGuided:
-		return fault.Setting("method", "%s follows the gradients of the KL; --fitness %s needs %s, %s or %s", MethodGuided, j.Fitness, MethodEvoPress, MethodNSGA2, MethodLINAS)
+		return fault.Setting("method", "%s can only optimize KL divergence; --fitness %s needs %s, %s or %s", MethodGuided, j.Fitness, MethodEvoPress, MethodNSGA2, MethodLINAS)
 	case j.Measures() && (j.Schedule == SchedulePublished || len(j.Survivors)+len(j.StageTokens) > 0):
-		return fault.Setting("fitness", "%s does not depend on windows of the text, so there are no stages: leave out --schedule, --survivors and --stage-tokens", j.Fitness)
+		return fault.Setting("fitness", "%s is not measured on text windows, so selection has no stages: leave out "+
+			"--schedule, --survivors and --stage-tokens", j.Fitness)
 	case has && j.Heal != "":
-		return fault.Setting("heal", "--fitness-command does not measure healed models; heal the answer with finetune")
+		return fault.Setting("heal", "healing cannot be combined with --fitness-command; use finetune on the result instead")
 	case j.BringsCommand():
 		if err := CheckCommand(j.FitnessCommand); err != nil {
 			return fault.Setting("fitness-command", "%w", err)
 		}
 		if strings.Contains(j.FitnessCommand, "{file}") && j.Deployable == "" {
-			return fault.Setting("fitness-command", "{file} needs --size or --deployable, which say in what format")
+			return fault.Setting("fitness-command", "{file} needs --size or --deployable to determine the file format")
 		}
 	}
 	return nil
@@ -143,7 +145,7 @@ func (j Run) validateFitness() error {
 // CheckCommand returns an error unless a command line can measure candidates.
 func CheckCommand(line string) error {
 	if !strings.Contains(line, "{config}") && !strings.Contains(line, "{file}") {
-		return fmt.Errorf("%q gets no candidate: add {file} for the written model, or {config} for its levels", line)
+		return fmt.Errorf("%q is not told which candidate to evaluate: add {file} for the model file, or {config} for its configuration", line)
 	}
 	_, err := command.Split(line)
 	return err

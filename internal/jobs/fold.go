@@ -25,11 +25,11 @@ func (j Run) foldable() bool {
 func (j Run) validateFold() error {
 	switch {
 	case j.Fold == FoldAuto && !j.foldable():
-		return fault.Setting("fold", "it is for GGUF files that --quant-method cd or gptq rounds")
+		return fault.Setting("fold", "folding needs GGUF output and --quant-method cd or gptq")
 	case j.Rotate && (!j.foldable() || j.Space != SpaceQuant):
-		return fault.Setting("rotate", "it is for GGUF files of --space quant that --quant-method cd or gptq rounds")
+		return fault.Setting("rotate", "rotation needs GGUF output, --space quant and --quant-method cd or gptq")
 	case j.Rotate && j.Heal != "":
-		return fault.Setting("rotate", "such files cannot be healed; leave out one of --rotate and --heal")
+		return fault.Setting("rotate", "rotated models cannot be healed; leave out either --rotate or --heal")
 	}
 	return oneOf("fold", j.Fold, "", FoldAuto, FoldNone)
 }

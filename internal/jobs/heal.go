@@ -75,7 +75,8 @@ func (j Run) HealTokens() (point, others int64) {
 func (j Run) validateHealing() error {
 	if j.Heal == "" {
 		if j.HealMethod != "" || j.HealDensity != 0 || j.HealRank != 0 || j.HealLearningRate != 0 || j.HealSteps != 0 {
-			return fmt.Errorf("--heal-method, --heal-density, --heal-rank, --heal-learning-rate, --heal-steps: these need --heal with the points to heal: %s, %s or %s=VALUE", HealBest, HealFront, search.TargetSize)
+			return fmt.Errorf("--heal-method, --heal-density, --heal-rank, --heal-learning-rate, --heal-steps: these need "+
+				"--heal to select the models to heal: %s, %s or %s=VALUE", HealBest, HealFront, search.TargetSize)
 		}
 		return nil
 	}

@@ -31,7 +31,7 @@ func (j *Run) PinImportsAs(begun Run) {
 func (j Run) validateImports() error {
 	if len(j.Imports) == 0 {
 		if j.ImportOnly {
-			return fault.Setting("import-only", "it needs --import")
+			return fault.Setting("import-only", "this setting needs --import")
 		}
 		return nil
 	}
@@ -46,17 +46,16 @@ func (j Run) validateImports() error {
 	usual.SetDefaults()
 	switch {
 	case !j.Quantizes():
-		return fault.Setting("import", "imported levels, also sparse ones, are searched by their bytes: "+
-			"in --space %s or %s", SpaceQuant, SpaceJoint)
+		return fault.Setting("import", "imported levels, including sparse ones, can only be searched in --space %s or %s", SpaceQuant, SpaceJoint)
 	case j.Deployable != "" && j.Deployable != DeployableGGUF:
-		return fault.Setting("import", "%s loads no imported levels", j.Deployable)
+		return fault.Setting("import", "imported levels cannot be written for %s; use --deployable gguf", j.Deployable)
 	case j.Fold == FoldAuto || j.Rotate:
-		return fault.Setting("import", "imported levels fit the model as it is, "+
-			"without --fold %s and --rotate", FoldAuto)
+		return fault.Setting("import", "imported levels were made for the unmodified model, so they cannot be combined "+
+			"with --fold %s or --rotate", FoldAuto)
 	case j.Heal != "":
-		return fault.Setting("import", "--heal would change the imported levels")
+		return fault.Setting("import", "--heal would change the imported levels; leave out either --heal or --import")
 	case j.ImportOnly && (!slices.Equal(j.Types, usual.Types) || !slices.Equal(j.Bits, usual.Bits)):
-		return fault.Setting("import-only", "it leaves out the levels that --types and --bits name")
+		return fault.Setting("import-only", "only imported levels are used, so leave out --types and --bits")
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func (j *Run) Inputs() []Input {
 		{"text", "the text", TextInput, &j.Text, &j.TextDigest, ""},
 		{"held-out-text", "the held-out text", TextInput, &j.HeldOutText, &j.HeldOutTextDigest, ""},
 		{"task", "the task", FileInput, &j.Task, &j.TaskDigest, jobdir.Task},
-		{"imatrix", "the importance file", FileInput, &j.Imatrix, &j.ImatrixDigest, jobdir.Imatrix},
+		{"imatrix", "the importance matrix", FileInput, &j.Imatrix, &j.ImatrixDigest, jobdir.Imatrix},
 	}
 }
 

@@ -28,7 +28,7 @@ func (j Run) Limited(folder string) (Run, error) {
 		return j, nil
 	}
 	if err == nil && l.Budget < 1 {
-		err = fault.Mark(fault.ErrDamaged, fmt.Errorf("%s: a budget of %d tokens", filepath.Join(folder, jobdir.Limits), l.Budget))
+		err = fault.Mark(fault.ErrDamaged, fmt.Errorf("%s: invalid budget of %d tokens", filepath.Join(folder, jobdir.Limits), l.Budget))
 	}
 	j.Budget, j.Time = l.Budget, l.Time
 	return j, err

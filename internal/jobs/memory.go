@@ -130,14 +130,14 @@ func (j Run) ContextTokens(trained int) int {
 func (j Run) validateMemory() error {
 	if j.Memory == "" {
 		if j.Context != "" || len(j.CacheTypes) > 0 {
-			return errors.New("--context, --cache-types: they are about --memory, and none is given")
+			return errors.New("--context, --cache-types: these settings need --memory")
 		}
 		return nil
 	}
 	if bytes, err := ParseSize(j.Memory); err != nil {
 		return fault.Setting("memory", "%w", err)
 	} else if bytes == 0 {
-		return fault.Setting("memory", "%s, want more, such as 8GB", j.Memory)
+		return fault.Setting("memory", "%s is too small; give a size such as 8GB", j.Memory)
 	}
 	if j.Context != "" {
 		if _, err := ParseContext(j.Context); err != nil {
@@ -146,12 +146,12 @@ func (j Run) validateMemory() error {
 	}
 	switch {
 	case j.Target != "" || len(j.Sizes) > 0:
-		return fault.Setting("memory", "the weights get what cache and buffers leave of it; leave out --size, --target and --write")
+		return fault.Setting("memory", "the memory limit already determines the model's size; leave out --size, --target and --write")
 	case !j.Runtime().Memory || !j.Quantizes() || j.Method != MethodGuided:
 		with := Runtimes(func(r Runtime) bool { return r.Memory })
-		return fault.Setting("memory", "it is shared out for --deployable %s and --space %s or %s, by --method %s", strings.Join(with, " or "), SpaceQuant, SpaceJoint, MethodGuided)
+		return fault.Setting("memory", "a memory limit needs --deployable %s, --space %s or %s, and --method %s", strings.Join(with, " or "), SpaceQuant, SpaceJoint, MethodGuided)
 	case j.Heal != "" && j.HealMethod != "scales":
-		return fault.Setting("heal-method", "%s leaves an adapter beside the weights, for which --memory has no room; take scales", j.HealMethod)
+		return fault.Setting("heal-method", "%s adds an adapter to the weights, which --memory does not account for; use --heal-method scales", j.HealMethod)
 	}
 	return nil
 }

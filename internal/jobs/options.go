@@ -16,7 +16,7 @@ import (
 // method. digest is the SHA-256 of the model, parameters the number of its parameters.
 func (j Training) Options(digest string, parameters int64) (sparseft.Options, error) {
 	if !slices.Contains(sparseft.Methods, sparseft.Method(j.Method)) {
-		return sparseft.Options{}, fault.Job("--method: %q is none of %v", j.Method, sparseft.Methods)
+		return sparseft.Options{}, fault.Job("--method: %q is not one of %v", j.Method, sparseft.Methods)
 	}
 	o := sparseft.Defaults(sparseft.Method(j.Method))
 	o.Seed, o.Base, o.Steps, o.Accumulation, o.Warmup = j.Seed, digest, j.Steps, j.Accumulation, j.Warmup
@@ -30,7 +30,7 @@ func (j Training) Options(digest string, parameters int64) (sparseft.Options, er
 	o.Rank, o.Alpha, o.LearningRate = cmp.Or(j.Rank, o.Rank), cmp.Or(j.Alpha, o.Alpha), cmp.Or(j.LearningRate, learningRate(o.Method, parameters))
 	o.Scheduler, o.Support, o.LowRank = cmp.Or(sparseft.Policy(j.Scheduler), o.Scheduler), cmp.Or(sparseft.Support(j.Support), o.Support), cmp.Or(sparseft.LowRankMode(j.LowRank), o.LowRank)
 	if o.Support == sparseft.Free && slices.Contains([]sparseft.Method{sparseft.LoRA, sparseft.DSEE, sparseft.Full, sparseft.Scales}, o.Method) {
-		return o, fault.Job("--support %s: %s has no support to choose; take a sparse method such as %s", o.Support, o.Method, sparseft.SpIELAG)
+		return o, fault.Job("--support %s: %s does not select individual weights to train; use a sparse method such as %s", o.Support, o.Method, sparseft.SpIELAG)
 	}
 	o.ReselectionSteps = cmp.Or(j.ReselectionSteps, o.ReselectionSteps)
 	o.SelectionAccumulationSteps = cmp.Or(j.SelectionAccumulationSteps, selectionSteps(o))

@@ -32,16 +32,16 @@ func (j Run) RefineTokens() int64 {
 func (j Run) refinable() error {
 	switch {
 	case j.Target == "" && j.Memory == "" && len(j.Sizes) == 0:
-		return errors.New("a whole front has no single answer: give --size or --target")
+		return errors.New("refinement needs a target size: give --size or --target")
 	case j.Heal != "":
-		return errors.New("--heal changes the weights after the search too: give one of them")
+		return errors.New("refinement cannot be combined with --heal, because both change the weights after the search")
 	case j.ImportOnly:
-		return errors.New("imported levels stay as they are, and --import-only has no others")
+		return errors.New("imported levels cannot be refined, and --import-only allows no others")
 	case j.Quantizes() && !slices.Contains([]string{QuantRTN, QuantImatrix}, j.QuantMethod),
 		j.Space == SpaceSparsity && !slices.Contains([]string{"wanda", "magnitude"}, j.SparsityMethod):
 		return nil
 	}
-	return errors.New("these levels cannot be refined; those of --quant-method cd and --sparsity-method sparsegpt can")
+	return errors.New("this compression method does not support refinement; use --quant-method cd or --sparsity-method sparsegpt")
 }
 
 // sameRefine writes a number of tokens without a unit, so that 64k and 64000 are the same job.

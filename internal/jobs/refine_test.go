@@ -17,18 +17,18 @@ func TestRefineAndFold(t *testing.T) {
 		{job: Run{Target: "size=1GB", Refine: "64k", Fold: FoldNone}, refine: "64000", fold: FoldNone},
 		{job: Run{}, fold: FoldAuto},
 		{job: Run{Target: "size=1GB", Rotate: true}, refine: RefineAuto, fold: FoldNone},
-		{job: Run{Target: "size=1GB", Rotate: true, QuantMethod: QuantRTN}, error: "--rotate: it is for GGUF files"},
+		{job: Run{Target: "size=1GB", Rotate: true, QuantMethod: QuantRTN}, error: "--rotate: rotation needs GGUF output"},
 		{job: Run{Target: "size=1GB", Rotate: true, Heal: HealBest}, error: "cannot be healed"},
 		{job: Run{Target: "size=1GB", Heal: HealBest}, fold: FoldAuto},
 		{job: Run{Target: "size=1GB", QuantMethod: QuantRTN}},
 		{job: Run{Space: SpaceSparsity, Target: "sparsity=0.5"}, refine: RefineAuto},
 		{job: Run{Space: SpaceDrop, Target: "drop=0.25"}},
-		{job: Run{Refine: RefineAuto}, error: "--refine: a whole front"},
+		{job: Run{Refine: RefineAuto}, error: "--refine: refinement needs a target size"},
 		{job: Run{Target: "size=1GB", Refine: "100"}, error: "from 512 to 1M"},
 		{job: Run{Target: "size=1GB", Refine: "yes"}, error: "such as 64k"},
-		{job: Run{Target: "size=1GB", Refine: "16k", Heal: HealBest}, error: "give one of them"},
+		{job: Run{Target: "size=1GB", Refine: "16k", Heal: HealBest}, error: "cannot be combined with --heal"},
 		{job: Run{Target: "size=1GB", Fold: "all"}, error: "--fold"},
-		{job: Run{Space: SpaceDrop, Target: "drop=0.25", Fold: FoldAuto}, error: "--fold: it is for GGUF files"},
+		{job: Run{Space: SpaceDrop, Target: "drop=0.25", Fold: FoldAuto}, error: "--fold: folding needs GGUF output"},
 	} {
 		j := c.job
 		j.Model = "m.gguf"

@@ -410,10 +410,10 @@ func (j Run) Validate() error {
 		return err
 	}
 	if (j.Method == MethodNSGA2 || j.Method == MethodLINAS) && j.Target != "" {
-		return fault.Setting("target", "method %s searches the whole front", j.Method)
+		return fault.Setting("target", "method %s searches the whole Pareto front; leave out the target or choose another method", j.Method)
 	}
 	if j.Schedule == SchedulePublished && (j.Method != MethodEvoPress || j.Target == "" || j.Space == SpaceWidth) {
-		return fault.Setting("schedule", "%s is for method %s with a target, in a space that its authors searched", SchedulePublished, MethodEvoPress)
+		return fault.Setting("schedule", "%s needs --method %s, a target, and --space quant, sparsity or drop", SchedulePublished, MethodEvoPress)
 	}
 	if err := cmp.Or(
 		oneOf("evaluator", j.Evaluator, "", EvaluatorEngine, EvaluatorLlama),
@@ -423,16 +423,16 @@ func (j Run) Validate() error {
 		return err
 	}
 	if j.Space == SpaceJoint && j.Method == MethodEvoPress {
-		return fault.Setting("method", "%s has no --space %s", MethodEvoPress, SpaceJoint)
+		return fault.Setting("method", "%s does not support --space %s", MethodEvoPress, SpaceJoint)
 	}
 	for i, w := range j.Widths {
 		if j.Space != SpaceWidth || w < 1 || slices.Contains(j.Widths[:i], w) {
-			return fault.Setting("widths", "%v, want different numbers of channels, for --space %s", j.Widths, SpaceWidth)
+			return fault.Setting("widths", "%v, want distinct positive numbers of channels, together with --space %s", j.Widths, SpaceWidth)
 		}
 	}
 	for i, g := range j.Groups {
 		if j.Space != SpaceWidth || g < 1 || slices.Contains(j.Groups[:i], g) {
-			return fault.Setting("groups", "%v, want different numbers of KV heads, for --space %s", j.Groups, SpaceWidth)
+			return fault.Setting("groups", "%v, want distinct positive numbers of KV heads, together with --space %s", j.Groups, SpaceWidth)
 		}
 	}
 	if err := j.validateMemory(); err != nil {
@@ -446,19 +446,20 @@ func (j Run) Validate() error {
 			return fault.Setting("deployable", "%s formats save bytes only with --space %s or %s", j.Deployable, SpaceQuant, SpaceJoint)
 		}
 		if j.Space == SpaceJoint && j.Deployable != DeployableGGUF {
-			return fault.Setting("deployable", "%s loads no model without single sub-blocks, as --space %s has", j.Deployable, SpaceJoint)
+			return fault.Setting("deployable", "%s cannot load a model with individual sub-blocks removed, which --space "+
+				"%s produces; use --deployable gguf", j.Deployable, SpaceJoint)
 		}
 	}
 	if j.Imatrix != "" {
 		if !j.Quantizes() || j.Deployable != DeployableGGUF || j.QuantMethod != QuantImatrix {
-			return fault.Setting("imatrix", "it says enough for --deployable %s with --quant-method %s, and for nothing else", DeployableGGUF, QuantImatrix)
+			return fault.Setting("imatrix", "an importance matrix can only be used with --deployable %s and --quant-method %s", DeployableGGUF, QuantImatrix)
 		}
 		if j.Calibrate == CalibrateSequential {
-			return fault.Setting("imatrix", "it takes the place of --calibrate %s", j.Calibrate)
+			return fault.Setting("imatrix", "an importance matrix replaces calibration; leave out --calibrate %s", j.Calibrate)
 		}
 	}
 	if j.Heal != "" && j.Deployable == DeployableMLX {
-		return fault.Setting("heal", "folders for MLX cannot be healed; --refine makes them better")
+		return fault.Setting("heal", "MLX models cannot be healed; use --refine to improve them")
 	}
 	if err := cmp.Or(j.validateImports(), j.validateEvolution(), j.validateHealing(), j.validateRefining(), j.validateFold()); err != nil {
 		return err
@@ -470,12 +471,13 @@ func (j Run) Validate() error {
 		}
 		if j.SparsityPattern != "" {
 			if j.SparsityStep != 0 {
-				return errors.New("--sparsity-pattern, --sparsity-step: a module has the pattern or is dense, there are no steps")
+				return errors.New("--sparsity-pattern, --sparsity-step: give only one of them, because a module either has " +
+					"the pattern or stays dense")
 			}
 			break
 		}
 		if s := j.SparsityStep; !(s >= 1.0/64 && s <= 0.25 || s >= 1 && s == math.Trunc(s) && s < 1<<40) {
-			return fault.Setting("sparsity-step", "%v, want a share of a module's weights from 1/64 to 0.25, or a whole number of weights", s)
+			return fault.Setting("sparsity-step", "%v, want a fraction of a module's weights from 1/64 to 0.25, or a whole number of weights", s)
 		}
 	case SpaceQuant, SpaceJoint:
 		if j.Deployable != "" {
@@ -485,10 +487,10 @@ func (j Run) Validate() error {
 			break
 		}
 		if j.QuantMethod == "" { // package level knows the methods
-			return fault.Setting("quant-method", "none is given")
+			return fault.Setting("quant-method", "no quantization method given")
 		}
 		if len(j.Types) > 0 {
-			return fault.Setting("types", "%s are for a --deployable space", strings.Join(j.Types, ", "))
+			return fault.Setting("types", "choosing quantization types (%s) needs --deployable", strings.Join(j.Types, ", "))
 		}
 		if j.Group < 1 {
 			return fault.Setting("group", "%d, want at least 1", j.Group)
@@ -507,7 +509,7 @@ func (j Run) Validate() error {
 	}
 	if len(j.Sizes) > 0 && (!j.Runtime().Presets || j.Target != "") {
 		with := Runtimes(func(r Runtime) bool { return r.Presets })
-		return fault.Setting("write", "it is for --deployable %s without a target; --size has one size", strings.Join(with, " or "))
+		return fault.Setting("write", "a list of sizes needs --deployable %s and no --target; for a single size, use --size", strings.Join(with, " or "))
 	}
 	for i, size := range j.Sizes {
 		bytes, err := search.ParseSize(size)
@@ -515,7 +517,7 @@ func (j Run) Validate() error {
 			return fault.Setting("write", "%w", err)
 		}
 		if bytes < 1000 && i+1 < len(j.Sizes) { // no model is as small
-			return fault.Setting("write", "%s,%s is two sizes; if it is to be one, write %s.%s", size, j.Sizes[i+1], size, j.Sizes[i+1])
+			return fault.Setting("write", "%s,%s is two sizes; if you meant one size, write %s.%s", size, j.Sizes[i+1], size, j.Sizes[i+1])
 		}
 		if _, err := ParseSize(size); err != nil {
 			return fault.Setting("write", "%w", err)
@@ -523,7 +525,7 @@ func (j Run) Validate() error {
 	}
 	target, err := j.parseTarget()
 	if err == nil && j.Schedule == SchedulePublished && j.Space == SpaceDrop && target.Kind != search.TargetDrop {
-		return fault.Setting("schedule", "%s of space %s needs a target drop=VALUE", SchedulePublished, SpaceDrop)
+		return fault.Setting("schedule", "%s with --space %s needs --target drop=VALUE", SchedulePublished, SpaceDrop)
 	}
 	return err
 }
@@ -560,11 +562,11 @@ func (j Run) validateObjectives() error {
 	}
 	switch {
 	case len(j.Objectives) == 1:
-		return fault.Setting("objectives", "a front needs at least two")
+		return fault.Setting("objectives", "a Pareto front needs at least two objectives")
 	case j.Timed() && j.Space != SpaceDrop && j.Space != SpaceWidth && !j.ByTypes():
-		return fault.Setting("objectives", "%s and %s are for --space %s and %s, and for GGUF files", objective.Prefill.Name, objective.Decode.Name, SpaceDrop, SpaceWidth)
+		return fault.Setting("objectives", "%s and %s need --space %s, --space %s or GGUF quantization", objective.Prefill.Name, objective.Decode.Name, SpaceDrop, SpaceWidth)
 	case j.SpeedCommand != "" && !j.Timed():
-		return fault.Setting("speed-command", "measures %s and %s, and --objectives has neither", objective.Prefill.Name, objective.Decode.Name)
+		return fault.Setting("speed-command", "the command measures %s and %s; add one of them to --objectives", objective.Prefill.Name, objective.Decode.Name)
 	}
 	return j.validateSpeed()
 }
@@ -581,10 +583,10 @@ func (j Run) validateTypes() error {
 		return err
 	}
 	if j.Group != 0 || len(j.Bits) > 0 {
-		return fmt.Errorf("--bits, --group: --deployable %s takes --types", j.Deployable)
+		return fmt.Errorf("--bits, --group: these do not apply to --deployable %s; use --types", j.Deployable)
 	}
 	if len(j.Types) == 0 {
-		return fault.Setting("types", "no type given")
+		return fault.Setting("types", "no quantization type given")
 	}
 	for i, t := range j.Types {
 		if slices.Contains(j.Types[:i], t) {

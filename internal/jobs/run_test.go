@@ -49,8 +49,8 @@ func TestValidateNamesTheFlag(t *testing.T) {
 		"--context, --cache":   func(j *Run) { j.Context = "8192" },
 		"--context: \"long\"":  func(j *Run) { j.Memory, j.Deployable, j.Context = "8GB", DeployableGGUF, "long" },
 		"--memory: search":     func(j *Run) { j.Memory, j.Deployable = "much", DeployableGGUF },
-		"--memory: the w":      func(j *Run) { j.Memory, j.Deployable, j.Target = "8GB", DeployableGGUF, "size=4GB" },
-		"--memory: it is":      func(j *Run) { j.Memory, j.Deployable = "8GB", DeployableTransformers },
+		"--memory: the memory": func(j *Run) { j.Memory, j.Deployable, j.Target = "8GB", DeployableGGUF, "size=4GB" },
+		"--memory: a memory":   func(j *Run) { j.Memory, j.Deployable = "8GB", DeployableTransformers },
 		"--max-windows":        func(j *Run) { j.MaxWindows = -1 },
 		"--calibration-tokens": func(j *Run) { j.CalibrationTokens = -1 },
 		"--budget":             func(j *Run) { j.Budget = -1 },
@@ -59,21 +59,21 @@ func TestValidateNamesTheFlag(t *testing.T) {
 		"--numerics":           func(j *Run) { j.Numerics = "float16" },
 		"--space":              func(j *Run) { j.Space = "outer" },
 		`--evaluator: "lama" is not engine or llama`: func(j *Run) { j.Evaluator = "lama" },
-		"--schedule":           func(j *Run) { j.Schedule = SchedulePublished },
-		"--schedule: \"late":   func(j *Run) { j.Schedule = "late" },
-		"--sparsity-step":      func(j *Run) { j.Space, j.SparsityMethod, j.SparsityStep = SpaceSparsity, "magnitude", 0.9 },
-		"--quant-method: none": func(j *Run) { j.QuantMethod = "" },
-		"--quant-method: \"s":  func(j *Run) { j.Deployable, j.QuantMethod = DeployableGGUF, "sparsegpt" },
-		"--sparsity-method":    func(j *Run) { j.Space, j.SparsityMethod = SpaceSparsity, "gptq" },
-		"--group":              func(j *Run) { j.Group = -64 },
-		"--groups: [1]":        func(j *Run) { j.Groups = []int{1} },
-		"--groups: [2 2]":      func(j *Run) { j.Space, j.Groups = SpaceWidth, []int{2, 2} },
-		"--bits: 9":            func(j *Run) { j.Bits = []int{4, 9} },
-		"--bits: 4":            func(j *Run) { j.Bits = []int{4, 4} },
-		"--bits: no":           func(j *Run) { j.Bits = []int{} },
-		"--target":             func(j *Run) { j.Target = "sparsity=0.5" },
-		"--imatrix: it says":   func(j *Run) { j.Imatrix, j.Deployable, j.Types = "f", DeployableGGUF, []string{"q8_0"} },
-		"--imatrix: it takes": func(j *Run) {
+		"--schedule":                          func(j *Run) { j.Schedule = SchedulePublished },
+		"--schedule: \"late":                  func(j *Run) { j.Schedule = "late" },
+		"--sparsity-step":                     func(j *Run) { j.Space, j.SparsityMethod, j.SparsityStep = SpaceSparsity, "magnitude", 0.9 },
+		"--quant-method: no q":                func(j *Run) { j.QuantMethod = "" },
+		"--quant-method: \"s":                 func(j *Run) { j.Deployable, j.QuantMethod = DeployableGGUF, "sparsegpt" },
+		"--sparsity-method":                   func(j *Run) { j.Space, j.SparsityMethod = SpaceSparsity, "gptq" },
+		"--group":                             func(j *Run) { j.Group = -64 },
+		"--groups: [1]":                       func(j *Run) { j.Groups = []int{1} },
+		"--groups: [2 2]":                     func(j *Run) { j.Space, j.Groups = SpaceWidth, []int{2, 2} },
+		"--bits: 9":                           func(j *Run) { j.Bits = []int{4, 9} },
+		"--bits: 4":                           func(j *Run) { j.Bits = []int{4, 4} },
+		"--bits: no":                          func(j *Run) { j.Bits = []int{} },
+		"--target":                            func(j *Run) { j.Target = "sparsity=0.5" },
+		"--imatrix: an importance matrix can": func(j *Run) { j.Imatrix, j.Deployable, j.Types = "f", DeployableGGUF, []string{"q8_0"} },
+		"--imatrix: an importance matrix replaces": func(j *Run) {
 			j.Imatrix, j.Deployable, j.QuantMethod, j.Calibrate = "f", DeployableGGUF, QuantImatrix, CalibrateSequential
 		},
 	} {
@@ -161,7 +161,7 @@ func TestObjectives(t *testing.T) {
 	for _, c := range []struct{ objectives, space, command, want string }{
 		{"macs,kl", "", "", ""}, {"kl", "", "", "at least two"}, {"kl,kl", "", "", "twice"}, {"kl,speed", "", "", `"speed" is not`},
 		{"decode,kl", SpaceWidth, "bench", ""}, {"prefill,kl", SpaceDrop, "", ""},
-		{"decode,kl", SpaceQuant, "", "are for --space drop and width"}, {"bytes,kl", SpaceDrop, "bench", "--objectives has neither"},
+		{"decode,kl", SpaceQuant, "", "need --space drop, --space width"}, {"bytes,kl", SpaceDrop, "bench", "add one of them to --objectives"},
 	} {
 		j := Run{Objectives: strings.Split(c.objectives, ","), Space: c.space, SpeedCommand: c.command}
 		j.SetDefaults()

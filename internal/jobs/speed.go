@@ -28,15 +28,15 @@ func (j Run) validateSpeed() error {
 	}
 	switch wanted := j.Speed != 0 || j.Device != "" && j.Device != DeviceNone; {
 	case !(j.Speed >= 0 && j.Speed < 1e9):
-		return fault.Setting("speed", "%v, want a number of tokens a second", j.Speed)
+		return fault.Setting("speed", "%v, want a number of tokens per second", j.Speed)
 	case (j.Device == DeviceAny || j.Device == DeviceNone) && (j.Speed != 0 || j.Timed() && j.ByTypes()):
-		return fault.Setting("device", "%s has no speed; leave it out for this machine", j.Device)
+		return fault.Setting("device", "%s is not a real device, so its speed is unknown; leave out --device to use this machine", j.Device)
 	case wanted && !j.ByTypes():
-		return fmt.Errorf("%s is for GGUF files of --space %s", flag, SpaceQuant)
+		return fmt.Errorf("%s needs GGUF output and --space %s", flag, SpaceQuant)
 	case wanted && j.Method != MethodGuided:
 		return fmt.Errorf("%s needs --method %s", flag, MethodGuided)
 	case j.SpeedCommand != "" && j.ByTypes():
-		return fault.Setting("speed-command", "the speed of types comes from --device")
+		return fault.Setting("speed-command", "this setting does not apply to GGUF quantization, where speeds are estimated for --device")
 	case device.IsLine(j.Device):
 		if _, err := device.ParseLine(j.Device); err != nil {
 			return fault.Setting("device", "%w", err)
@@ -52,7 +52,8 @@ func (j Run) DeviceTable() (device.Table, error) {
 		return device.Any(), nil
 	}
 	if !device.IsLine(j.Device) {
-		return device.Table{}, fault.Setting("device", "the job has no times of types; run --dry-run prints it with them")
+		return device.Table{}, fault.Setting("device", "the job has no speed measurements for the quantization types; "+
+			"run --dry-run prints a job that includes them")
 	}
 	return device.ParseLine(j.Device)
 }

@@ -116,8 +116,8 @@ func (j Subnets) Plan(folder string) []SubnetsStep {
 	tune := &Training{Name: j.Name + "-" + jobdir.StepTune, Model: in(jobdir.StepSorted), Text: j.TextIn(folder), SeqLen: j.SeqLen, MaxWindows: j.MaxWindows, Part: PartCalibration, Objective: ObjectiveKL,
 		Method: j.Method, Subnets: in(jobdir.StepFirst), Smallest: j.Smallest, Steps: j.Steps, Batch: max(1, healStep/j.SeqLen), Seed: j.Seed, Numerics: j.Numerics}
 	steps := []SubnetsStep{
-		{Name: jobdir.StepSorted, Does: "channels by importance"},
-		{Name: jobdir.StepFirst, Does: "search over the subnetworks of the model as it is", Run: first},
+		{Name: jobdir.StepSorted, Does: "sorting of channels by importance"},
+		{Name: jobdir.StepFirst, Does: "search over the subnetworks of the original model", Run: first},
 		{Name: jobdir.StepTune, Does: "training of subnetworks", Training: tune},
 		{Name: jobdir.StepTuned, Does: "the trained model"},
 		{Name: jobdir.StepSearch, Does: "search over the subnetworks of the trained model", Run: found},
@@ -125,7 +125,7 @@ func (j Subnets) Plan(folder string) []SubnetsStep {
 	if !j.NoQuantize {
 		quantized := run(jobdir.StepQuantized, in(jobdir.StepSubnet), SpaceQuant)
 		quantized.Teacher, quantized.Deployable, quantized.QuantMethod = in(jobdir.StepSorted), DeployableGGUF, QuantCD
-		steps = append(steps, SubnetsStep{Name: jobdir.StepSubnet, Does: "a subnetwork as a model of its own"}, SubnetsStep{Name: jobdir.StepQuantized, Does: "search over its quantization", Run: quantized})
+		steps = append(steps, SubnetsStep{Name: jobdir.StepSubnet, Does: "the selected subnetwork as a standalone model"}, SubnetsStep{Name: jobdir.StepQuantized, Does: "quantization of the selected subnetwork", Run: quantized})
 	}
 	for i, s := range steps {
 		steps[i].Path = in(s.Name)

@@ -38,7 +38,7 @@ func ParseContext(s string) (int, error) {
 	}
 	n, err := strconv.ParseInt(number, 10, 32)
 	if err != nil || n < 1 || n > math.MaxInt32/unit {
-		return 0, fmt.Errorf("%q is not a context, want a number of tokens such as 8192 or 32k", s)
+		return 0, fmt.Errorf("%q is not a context length, want a number of tokens such as 8192 or 32k", s)
 	}
 	return int(n * unit), nil
 }

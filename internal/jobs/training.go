@@ -163,7 +163,7 @@ func (j Training) Validate() error {
 	}
 	switch {
 	case j.Text == "" && j.Model != Builtin: // a training writes no text of its own
-		return fault.Setting("text", "model %s needs a text", j.Model)
+		return fault.Setting("text", "model %s needs a text to train on", j.Model)
 	case j.Steps < 1:
 		return fault.Setting("steps", "%d, want at least 1", j.Steps)
 	case j.Batch < 1 || j.Batch > 1<<16:
@@ -177,7 +177,7 @@ func (j Training) Validate() error {
 	case j.Support == SupportFree && j.Size == "":
 		return fault.Setting("support", "%s needs --size, the maximum size of the model with its regrown weights, such as 90MB", SupportFree)
 	case j.Support != SupportFree && j.Size != "":
-		return fault.Setting("size", "it needs --support %s", SupportFree)
+		return fault.Setting("size", "this setting needs --support %s", SupportFree)
 	case j.Size != "":
 		if size, err := ParseSize(j.Size); err != nil {
 			return fault.Setting("size", "%w", err)
@@ -187,12 +187,12 @@ func (j Training) Validate() error {
 	}
 	switch {
 	case j.Subnets != "" && j.Config != "":
-		return fault.Setting("subnets", "their training takes a dense model; leave out --config")
+		return fault.Setting("subnets", "subnetworks can only be trained from an uncompressed model; leave out --config")
 	case j.Subnets != "" && j.HasInstructions():
 		return fault.Setting("text", "subnetworks are trained on plain text, not on JSON lines such as prompts with answers; "+
 			"save the texts of %s as prose in a .txt file", filepath.Base(j.Text))
 	case j.Subnets == "" && j.Smallest != 0:
-		return fault.Setting("smallest", "it is a size among --subnets")
+		return fault.Setting("smallest", "this setting needs --subnets")
 	case j.Smallest != 0 && !(j.Smallest > 0 && j.Smallest < 1):
 		return fault.Setting("smallest", "%v, want a fraction between 0 and 1", j.Smallest)
 	}
@@ -204,7 +204,8 @@ func (j Training) Validate() error {
 }
 
 // ErrOwnTeacher is the error of a distillation of a model from itself.
-var ErrOwnTeacher = fmt.Errorf("--objective %s: the model would learn from its own predictions, which it has already; give --config with the levels that it is compressed to, --teacher with another model, or --objective %s", ObjectiveKL, ObjectiveNLL)
+var ErrOwnTeacher = fmt.Errorf("--objective %s: the model would learn nothing from its own predictions; give "+
+	"--config to compress it, --teacher to distill from another model, or --objective %s", ObjectiveKL, ObjectiveNLL)
 
 // TeachesItself reports whether the job distils a model from itself, as far as its fields tell.
 func (j Training) TeachesItself() bool {

@@ -96,7 +96,7 @@ func absolutePaths(paths ...pathSetting) (err error) {
 
 // PathKeys are the names of all flags, and so keys of job files, whose values are paths.
 var PathKeys = append(jobs.InputKeys(jobs.ModelInput, jobs.TextInput, jobs.FileInput),
-	"data", "file", "out", "bank", "prompts", "device", "config", "delta", "subnets", "tensor-types", "importance-from", "llama", "store", "plot", "png", "svg", "csv", "mmproj")
+	"data", "file", "out", "bank", "prompts", "device", "config", "delta", "subnets", "tensor-types", "importance-from", "llama", "store", "plot", "map", "png", "svg", "csv", "mmproj")
 
 // listKeys are the path flags that can have several paths, with commas between them.
 var listKeys = jobs.InputKeys(jobs.TextInput)
