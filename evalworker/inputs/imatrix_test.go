@@ -49,7 +49,7 @@ func TestParseImported(t *testing.T) {
 		t.Errorf("without %s: %v, %v", first.Tensor, lacks, err)
 	}
 	for want, entry := range map[string]imatrix.Entry{
-		"nothing of blk":        {Tensor: "blk.99.attn_q.weight", Counts: []float32{1}, Sums: []float32{1}},
+		"no entry for blk":      {Tensor: "blk.99.attn_q.weight", Counts: []float32{1}, Sums: []float32{1}},
 		first.Tensor + " has 1": {Tensor: first.Tensor, Counts: []float32{1}, Sums: []float32{1}},
 	} {
 		other := &imatrix.File{Entries: []imatrix.Entry{entry}}
