@@ -34,8 +34,9 @@ const arbiter = "1f5daadd"
 // harmless has the beginnings of the reports of apidiff that break no program. A type that moves to
 // another package and leaves an alias behind belongs here.
 var harmless = []string{
-	"./evalworker/corpus.Latest: value changed", // It is defined as the newest way to read texts.
-	"./export.RotationNote: value changed",      // It is a sentence for people.
+	"./evalworker/corpus.Latest: value changed",  // It is defined as the newest way to read texts.
+	"./export.RotationNote: value changed",       // It is a sentence for people.
+	"./evalworker/score.FoldNote: value changed", // So is this one.
 }
 
 var moduleRoot = filepath.Join("..", "..")
