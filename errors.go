@@ -65,7 +65,8 @@ type SizeError struct {
 	// Min is the smallest possible file size or [Job.Memory], in bytes. If the job was refused before
 	// its model was downloaded, Min is only a lower bound.
 	Min int64
-	// Max is the largest file size in bytes. It is 0 for a memory limit and before a download.
+	// Max is the size in bytes of the largest file that the job can produce. It is 0 for a memory
+	// limit and before a download.
 	Max int64
 	Err error
 }

@@ -34,7 +34,8 @@ func init() {
 // valid. Environment variables such as HF_TOKEN and PARETOPRESS_LLAMA apply as for the command.
 type Options struct {
 	// Out is the run directory or, if it ends in .gguf, the path of the output file. By default the
-	// run directory is in Data. A call never writes to, or returns, the Out of another call.
+	// run directory is in Data. While one job writes to Out, a different job gets [ErrOutputTaken].
+	// Afterwards, a different job may replace the GGUF file.
 	Out string
 	// Data is the data directory. It holds runs, and the compressed matrices that later runs reuse.
 	// The default is PARETOPRESS_DATA, or ~/.local/share/paretopress.

@@ -16,7 +16,7 @@ import (
 
 // Removal says which run to remove, and how much of it.
 type Removal struct {
-	// Run is the run's [Result.ID] or [Result.Folder].
+	// Run is the run's [Result.ID], [Result.Folder] or [Options.Out].
 	Run string
 	// Files also removes the compressed models in the run directory. A GGUF file that was named by
 	// [Options.Out] always stays.
@@ -40,7 +40,7 @@ func Remove(ctx context.Context, r Removal, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	folder, err := rs.Catalog.FindKind(r.Run, catalog.Run)
+	folder, err := rs.Catalog.FindKind(rs.Catalog.RunOf(r.Run), catalog.Run)
 	if err != nil {
 		return err
 	}

@@ -99,7 +99,7 @@ func spaceText(s *search.Space, job jobs.Run) string {
 			how = strings.TrimSuffix(how, ")") + "; " + imported
 		}
 	}
-	text := fmt.Sprintf("%d units x %d levels%s", len(s.Units), levels, how)
+	text := fmt.Sprintf("%d units with up to %d levels each%s", len(s.Units), levels, how)
 	if job.Target != "" {
 		text += ", target " + job.Target
 		// What exists of the fraction that was asked for.

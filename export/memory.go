@@ -144,7 +144,7 @@ func (h Holding) At(n int, keys, values CacheType) (Memory, error) {
 			return m, fmt.Errorf("keys in %v and values in %v: latent attention needs the same KV cache type for both", keys, values)
 		}
 		if l.keyHead%keys.Block() != 0 || l.valueHead%values.Block() != 0 {
-			return m, fmt.Errorf("the head dimension %d is not a multiple of the block sizes of %v keys and %v values", l.keyHead, keys, values)
+			return m, fmt.Errorf("the head dimension %d is not a multiple of the block sizes of %v keys and %v values; use f16", l.keyHead, keys, values)
 		}
 		room := cells
 		if l.window > 0 {

@@ -43,7 +43,7 @@ func MemoryAt(ck *model.Checkpoint, c *jobs.Cache) (Memory, error) {
 // on.
 func checkContext(ck *model.Checkpoint, n int) error {
 	if most := ck.Config().MaxPositions; most > 0 && n > most {
-		return fault.Job("--context: %d tokens are more than the %d that the model was trained for", n, most)
+		return fault.Job("--context: %d tokens are more than the %d that the model was trained for; use %[2]d or less", n, most)
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ type Location struct {
 var unsafeName = regexp.MustCompile(`[^A-Za-z0-9._=-]+`)
 
 // ErrNothingToResume means that a job to be resumed has not begun.
-var ErrNothingToResume = errors.New("this job has not begun")
+var ErrNothingToResume = errors.New("no job with these settings was started")
 
 // idOf returns the id of a job.
 func idOf(name string, key []byte) string {
@@ -130,7 +130,7 @@ func (cat *Catalog) Locate(k Kind, name string, key []byte, at Where, keyIn func
 		if p.Exists {
 			p.Folder = earlier
 		} else if at.Resume {
-			return p, fault.BadSetting("resume", "%w in %s; paretopress jobs lists those that can be resumed", ErrNothingToResume, cat.RunsDir())
+			return p, fault.BadSetting("resume", "%w in %s; paretopress jobs lists those that can be resumed, and paretopress jobs resume ID continues one", ErrNothingToResume, cat.RunsDir())
 		}
 		p.Folder, err = filepath.Abs(p.Folder)
 		return p, err

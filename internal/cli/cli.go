@@ -128,7 +128,7 @@ resumed after Ctrl-C, a crash or a power cut.`,
 	f.StringVar(&s.catalog.Data, "data", s.catalog.DefaultData(), "data `directory`, which holds runs, banks and "+
 		"the server's database (PARETOPRESS_DATA)")
 	f.StringVar(&s.launcher.Address, "address", "", "`address` of a Temporal server (TEMPORAL_ADDRESS), or none to "+
-		"use the data directory's local server (default: the server that already runs the job, otherwise none)")
+		"use the data directory's local server (default: the server that already runs the job, otherwise the local one)")
 	f.StringVar(&s.launcher.Namespace, "namespace", "", "Temporal namespace (TEMPORAL_NAMESPACE)")
 	f.StringVar(&s.launcher.Profile, "profile", "", "profile to use from the Temporal configuration file (TEMPORAL_PROFILE)")
 	usage := withFlagGroups(withoutExperts(root.UsageTemplate()), widthOf(s.Stdout))

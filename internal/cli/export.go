@@ -237,7 +237,7 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput) error {
 	}
 	s.Printf("size    %s, %d bytes\n", ui.Megabytes(res.Bytes), res.Bytes)
 	if c := res.NLLCheck; c != nil {
-		s.Printf("check   NLL %.6f, expected %.6f, in nats per token over %d tokens\n", c.Exported, c.Evaluated, c.Tokens)
+		s.Printf("check   NLL %.6f, expected %.6f, in nats per token over %d tokens: passed\n", c.Exported, c.Evaluated, c.Tokens)
 	}
 	s.printer.PrintTrial(res.Trial)
 	if res.Card != "" {

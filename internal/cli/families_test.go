@@ -45,7 +45,7 @@ func TestFamilyTable(t *testing.T) {
 				table += " yes |"
 				continue
 			}
-			t.Logf("%s, %s: %s", family, f.name, r.err)
+			require.Contains(t, r.err, "architecture", "%s, %s: the refusal is not about the family", family, f.name)
 			table += " no |"
 		}
 		table += "\n"
@@ -72,7 +72,7 @@ func tinyModelOf(t *testing.T, family string) string {
 	}
 	m, ok := modeltest.Families()[strings.TrimSuffix(family, "_text")]
 	require.True(t, ok, "package modeltest has no model of the family %s", family)
-	m.Layers, m.Hidden, m.Heads, m.KVHeads, m.HeadDim, m.FFN, m.Vocab = 2, 128, 4, 4, 32, 256, 256
+	m.Layers, m.Hidden, m.Heads, m.KVHeads, m.HeadDim, m.FFN, m.Vocab = 2, 128, 4, 4, 32, 512, 256
 	if family == "mistral" {
 		m.Window = 0 // Mistral's current models have no sliding window.
 	}

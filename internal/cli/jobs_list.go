@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/launch"
 	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/internal/ui"
@@ -94,6 +95,9 @@ func (s *session) jobsList(ctx context.Context, team string) error {
 			space, target = r.Kind, r.Method
 		}
 		tokens := ui.Count(r.Tokens) + "/" + ui.Count(r.Budget)
+		if r.Budget >= jobs.NoBudget {
+			tokens = ui.Count(r.Tokens)
+		}
 		if r.Elsewhere && r.Tokens == 0 && !r.Ended.IsZero() { // the server does not say
 			tokens = ""
 		}

@@ -29,7 +29,7 @@ a GGUF file for llama.cpp unless --deployable names another runtime. Without arg
 small built-in model.
 
 At the end, run measures the file's speed and checks that it answers prompts like the original. --no-check
-and --quick skip this check. So does --json, unless you add --no-check=false or --detach.
+and --quick skip this check. --json also skips it; to keep it, add --no-check=false or --detach.
 
 Use --resume to continue an interrupted run. You can also put the flags in a YAML file and pass it with -f.
 The job runs on the Temporal server at --address, or on the data directory's server. If there is neither,

@@ -63,7 +63,7 @@ func (ln *Launcher) OpenStore(ctx context.Context, folder string) error {
 		return fault.BadSetting("store", "%w", err)
 	}
 	if opened.New() {
-		ln.Say("store   %s was empty: check that all machines use the same store", opened)
+		ln.Say("store   %s was empty and is now initialized; give every machine this same store", opened)
 	}
 	ln.Remote = &remote.Config{Store: opened, Cache: filepath.Join(ln.Catalog.Data, storeCacheDir, opened.ID()), Waits: func(why string) { ln.Say("%s", why) }}
 	if ln.StoreCache != "" {

@@ -73,7 +73,7 @@ func (rs *Resolver) Outlook(job jobs.Run, c model.Config) forecast.Outlook {
 
 // OutlookText formats an outlook.
 func OutlookText(o forecast.Outlook) string {
-	text := fmt.Sprintf("%s of disk space and %s of memory", ui.Megabytes(o.Inputs+o.Files), ui.Megabytes(o.Memory))
+	text := fmt.Sprintf("%s of disk space and %s of RAM", ui.Megabytes(o.Inputs+o.Files), ui.Megabytes(o.Memory))
 	if first := o.Text + o.Levels; first > 0 {
 		return fmt.Sprintf("the initial file after about %s, using %s", ui.About(first), text)
 	}

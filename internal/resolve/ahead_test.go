@@ -45,11 +45,11 @@ func TestCheckAhead(t *testing.T) {
 
 func TestOutlookText(t *testing.T) {
 	o := forecast.Outlook{Inputs: 8e9, Files: 9e9, Memory: 5e9}
-	if got, want := OutlookText(o), "to use 17.00 GB of disk space and 5.00 GB of memory"; got != want {
+	if got, want := OutlookText(o), "to use 17.00 GB of disk space and 5.00 GB of RAM"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 	o.Text, o.Levels = time.Hour, 2*time.Hour
-	if got, want := OutlookText(o), "the initial file after about 3.0h, using 17.00 GB of disk space and 5.00 GB of memory"; got != want {
+	if got, want := OutlookText(o), "the initial file after about 3.0h, using 17.00 GB of disk space and 5.00 GB of RAM"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

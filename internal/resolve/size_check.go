@@ -101,7 +101,8 @@ func (l *SizeCheck) fitMemory(job jobs.Run, ck *model.Checkpoint) {
 }
 
 // errPointless ends a run that would make a model worse for nothing.
-var errPointless = fault.Usage("there is nothing to compress: use paretopress export to write the model " +
+var errPointless = fault.Usage("the model already fits, so there is nothing to compress: " +
+	"use paretopress export to write the model " +
 	"unchanged, or --force to quantize it anyway to the largest type in --types")
 
 // bitsOf returns the bits that a weight has in a file.
@@ -123,6 +124,8 @@ func bitsOfType(t packed.GGMLType) float64 { return bitsOf(t.Bytes(1, 256), 256)
 func FitsAhead(job jobs.Run, c model.Config, bytes int64) (on SizeCheck) {
 	if job.Memory == "" { // which is shared out by what the weights say
 		on.fit(job, job.Files(), max(bytes, 2*c.Parameters()))
+	} else if n := job.ContextTokens(c.MaxPositions); c.MaxPositions > 0 && n > c.MaxPositions {
+		on.Pointless = fault.BadSetting("context", "the model was trained for %d tokens; use that or less", c.MaxPositions)
 	}
 	if job.Space != jobs.SpaceQuant || !job.Runtime().Presets {
 		return on

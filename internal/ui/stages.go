@@ -304,7 +304,7 @@ func (p *Progress) sayRefinings(st payload.Status) {
 	var lines []string
 	for _, r := range st.Refinings {
 		if r.Verdict != nil {
-			lines = append(lines, "refined "+r.String())
+			lines = append(lines, "refined configuration "+r.String())
 		} else if r.Fits {
 			lines = append(lines, fmt.Sprintf("refine  refining %s again on %s tokens, as many as the time limit allows", r.ID, Count(r.Tokens)))
 		}

@@ -198,7 +198,7 @@ func pendingProgress(list []payload.Pending) (done, total int64, unit string) {
 
 // AgainNote is for an activity whose worker has died or was cut off from the server, which is no
 // failure of the job.
-const AgainNote = "restarted, since its worker stopped answering"
+const AgainNote = "repeating a step whose worker stopped"
 
 // againTime is how long AgainNote is displayed: in plain lines at most once.
 const againTime = plainInterval

@@ -23,7 +23,7 @@ func Trier(o Options) evaluator.Trier {
 	return func(ctx context.Context, path string, tokens []int32, threads int) (runtime string, nll float64, err error) {
 		r, err := newRuntime(ctx, o, threads)
 		if errors.Is(err, llama.ErrNotFound) { // without the ways to install it: this is said of every file
-			return "", 0, errors.New("llama.cpp's libraries were not found (--llama)")
+			return "", 0, errors.New("llama.cpp's libraries were not found; name their directory with --llama or PARETOPRESS_LLAMA")
 		} else if err != nil {
 			return "", 0, err
 		}
