@@ -48,7 +48,7 @@ func TestFitnessCommand(t *testing.T) {
 	folder, script := byScript(t, func(*jobs.Run) {})
 	runtest.WriteFile(t, script, []byte("echo no such harness >&2; exit 3"))
 	_, err := RunLocal(t.Context(), folder, 0, Options{}, nil)
-	require.ErrorContains(t, err, `exit status 3, its last line was "no such harness"`)
+	require.ErrorContains(t, err, `exit status 3; its last line was "no such harness"`)
 
 	runtest.WriteFile(t, script, []byte("[ $2 = search ] || exit 4\n"+early))
 	_, err = RunLocal(t.Context(), folder, 0, Options{Slots: 2}, nil)

@@ -46,7 +46,7 @@ func TestSpeedCommandFails(t *testing.T) {
 		command, want string
 		limit         time.Duration
 	}{
-		{script(t, "echo $2-$1 >&2; exit 3") + " {} -m", `exit status 3, its last line was "-m-model.gguf"`, time.Hour},
+		{script(t, "echo $2-$1 >&2; exit 3") + " {} -m", `exit status 3; its last line was "-m-model.gguf"`, time.Hour},
 		{script(t, "echo $1; echo fast"), `printed "fast" last, want the tokens per second`, time.Hour},
 		{script(t, "exec sleep 1000"), "had no result after 50ms", 50 * time.Millisecond},
 		{"/nowhere/bench -m {}", "/nowhere/bench: no such file", time.Hour},

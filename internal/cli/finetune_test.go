@@ -103,7 +103,7 @@ func TestFinetuneDryRun(t *testing.T) {
 		t.Errorf("plan %v", plan)
 	}
 	r := call(t, env, args...)
-	for _, want := range []string{"# training builtin-spiel-ag-", "\nsteps: 20\n", "matrices, spiel-ag, learning rate", "# learns  20 steps, 10k tokens", "# delta"} {
+	for _, want := range []string{"# training builtin-spiel-ag-", "\nsteps: 20\n", "matrices, spiel-ag, learning rate", "# learns  20 steps, 10k training tokens", "# delta"} {
 		if r.code != 0 || !strings.Contains(r.out, want) {
 			t.Errorf("%q is not in %s%s", want, r.out, r.err)
 		}

@@ -75,6 +75,7 @@ func writeReadersFiles(t *testing.T, env map[string]string) {
 // smallValues replace the values of flags that a page gives.
 var smallValues = map[string]string{
 	"--memory": "4MB", "--context": "128", "--steps": "2", "--budget": "2000", "--seeds": "1", "--max-seqs": "1",
+	"--evaluator": "engine",
 }
 
 var fileSize = regexp.MustCompile(`[\d.]+[MG]B$`)

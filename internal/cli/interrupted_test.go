@@ -29,7 +29,7 @@ func TestDiskOfFiles(t *testing.T) {
 	t.Parallel()
 	dir := smallDisk(t)
 	r := call(t, dataEnv(t), "run", "--size", "1.8MB,2MB", "--out", filepath.Join(dir, "run"))
-	if r.code != exitFailed || strings.Count(r.err, "\n") != 1 || !strings.Contains(r.err, "3.80 MB below "+dir) || !strings.Contains(r.err, "--out") {
+	if r.code != exitFailed || strings.Count(r.err, "\n") != 1 || !strings.Contains(r.err, "3.80 MB to "+dir) || !strings.Contains(r.err, "--out") {
 		t.Errorf("exit code %d: %s", r.code, r.err)
 	}
 }

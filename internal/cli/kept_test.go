@@ -29,7 +29,7 @@ func TestLinesOfGridsAndMTP(t *testing.T) {
 	on.NoteKept(ck.Config(), s, false)
 	require.Len(t, on.Remarks, 2)
 	require.Regexp(t, `^grid +1 of 3 matrices already lie on the quantization grid of q4_0.* at 1\.58 MB or more$`, on.Remarks[0])
-	require.Regexp(t, `^mtp .* in q8_0, 70\.0 kB `, on.Remarks[1])
+	require.Regexp(t, `^mtp .* in q8_0 and takes 70\.0 kB `, on.Remarks[1])
 
 	s.Units, on = s.Units[:1], resolve.SizeCheck{}
 	on.NoteKept(ck.Config(), s, false)

@@ -111,7 +111,7 @@ func TestNASRefuses(t *testing.T) {
 		"absent.jsonl":         {"--task", "absent.jsonl"},
 		`"guess"`:              {"--method", "guess"},
 		"--smallest":           {"--smallest", "2"},
-		"neither a search fol": {"--resume", "--out", t.TempDir()},
+		"neither a search dir": {"--resume", "--out", t.TempDir()},
 	} {
 		if r := call(t, env, append([]string{"nas"}, bad...)...); r.code != 2 || !strings.Contains(r.err, want) {
 			t.Errorf("%v: code %d, %s", bad, r.code, r.err)
