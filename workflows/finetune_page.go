@@ -14,7 +14,9 @@ func trainingPage(in payload.FinetuneInput, s payload.Status) string {
 	t := s.Training
 	b.WriteString(fmt.Sprintf("**%s** · %s · %s\n\n%s\n\n", in.Model, in.Method, in.Objective, phases(s, payload.PhasePrepare, payload.PhaseTrain, payload.PhaseFinish, payload.PhaseDone)))
 	if p := t.Prepared; p != nil {
-		b.WriteString(fmt.Sprintf("- model: %s, %s\n- trains: %d parameters in %d matrices, on %d examples\n", p.Model, megabytes(p.Bytes), p.Trainable, p.Targets, p.Examples))
+		about := fmt.Sprintf("- model: %s, %s\n- trains: %d parameters in %d matrices, on %d examples\n",
+			p.Model, megabytes(p.Bytes), p.Trainable, p.Targets, p.Examples)
+		b.WriteString(about)
 		if p.Note != "" {
 			b.WriteString("- note: " + p.Note + "\n")
 		}
