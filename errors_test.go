@@ -105,13 +105,14 @@ func TestErrOutOfReachHasTheSmallestMemory(t *testing.T) {
 
 func TestErrorsNameTheirField(t *testing.T) {
 	for field, job := range map[string]paretopress.Job{
-		"Job.Size":             {Size: "big"},
-		"Job.Sizes":            {Sizes: []int64{-1}},
-		"Job.Texts":            {Texts: []string{"nope.txt"}},
-		"Job.Runtime":          {Runtime: "abacus"},
-		"Job.Memory":           {Memory: -1},
-		"Job.ContextLength":    {Memory: 8 << 30, ContextLength: -1},
-		`Job.Settings["seed"]`: {Settings: map[string]string{"seed": "x"}},
+		"Job.Size":                {Size: "big"},
+		`Job.Settings["seq_len"]`: {Settings: map[string]string{"seq_len": "64"}},
+		"Job.Sizes":               {Sizes: []int64{-1}},
+		"Job.Texts":               {Texts: []string{"nope.txt"}},
+		"Job.Runtime":             {Runtime: "abacus"},
+		"Job.Memory":              {Memory: -1},
+		"Job.ContextLength":       {Memory: 8 << 30, ContextLength: -1},
+		`Job.Settings["seed"]`:    {Settings: map[string]string{"seed": "x"}},
 	} {
 		_, err := paretopress.Forecast(t.Context(), job, paretopress.Options{Data: t.TempDir()})
 		var setting *paretopress.SettingError

@@ -124,3 +124,11 @@ func TestRemoveRefusesARunInUse(t *testing.T) {
 	compress(t, sized(small(t), "36kB"), o)
 	require.ErrorIs(t, err, paretopress.ErrUnavailable)
 }
+
+func TestRemoveTakesTheOutputPath(t *testing.T) {
+	o := paretopress.Options{Data: t.TempDir(), Out: filepath.Join(t.TempDir(), "small.gguf")}
+	res := compress(t, sized(small(t), "36kB"), o)
+	require.NoError(t, paretopress.Remove(t.Context(), paretopress.Removal{Run: o.Out, Files: true}, o))
+	require.NoDirExists(t, res.Folder)
+	require.FileExists(t, o.Out)
+}

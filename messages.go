@@ -65,7 +65,7 @@ func (n fieldNames) of(flag string) string {
 
 // commandOrFlag matches a suggested command up to the end of its clause, or a single flag.
 var commandOrFlag = regexp.MustCompile(
-	`(?:paretopress [a-z]+ |llama-[a-z]+ -| --resume\b)[^;,]*|(?:^|[ (])--[a-z][a-z-]*`)
+	`(?:paretopress [a-z]+ |llama-[a-z]+ -| --resume\b)[^;,]*|(?:^|[ (])--[a-z][a-z_-]*`)
 
 // translate replaces the flags in a message with fields. Suggested commands keep their flags.
 func (n fieldNames) translate(message string) string {

@@ -292,7 +292,7 @@ func (s *Space) goal(t Target) (goal, error) {
 		if t.Kind == TargetSize {
 			asked = TargetSize + "=" + sizeText(t.Value)
 		}
-		err := fmt.Errorf("%w: this space has a %s from %s to %s", ErrUnreachable, t.Kind, show(from), show(to))
+		err := fmt.Errorf("%w: with these settings, the compressed model has a %s from %s to %s", ErrUnreachable, t.Kind, show(from), show(to))
 		if g.m != byCost {
 			err = &RangeError{Min: int64(low) + s.FixedBytes, Max: int64(high) + s.FixedBytes, Err: err}
 		}

@@ -26,7 +26,7 @@ func EngineRuntime(o Options) Runtime {
 	return &cpuRuntime{options: o.WithDefaults(), teachers: map[string]*engine.Teacher{}}
 }
 
-func (r *cpuRuntime) String() string { return "the built-in engine" }
+func (r *cpuRuntime) String() string { return "the program's own engine" }
 
 func (r *cpuRuntime) Close() {
 	if r.model != nil {

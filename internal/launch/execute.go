@@ -92,6 +92,9 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 		return err
 	}
 	defer release()
+	if p.Exists && catalog.StopReason(p.Folder) != "" {
+		ln.Say("note    continuing the %s from its saved progress", k.Name)
+	}
 	if err := ln.start(ctx, b, p, do); err != nil {
 		if ctx.Err() != nil { // it may have been started
 			return ln.leave(b, k, p, o.quick)

@@ -70,3 +70,12 @@ func TestCacheRoom(t *testing.T) {
 		}
 	}
 }
+
+func TestContextIsCheckedBeforeTheDownload(t *testing.T) {
+	for context, want := range map[string]bool{"": false, "4k": false, "8k": true} {
+		err := FitsAhead(jobs.Run{Memory: "8GB", Context: context}, model.Config{MaxPositions: 4096}, 1).Pointless
+		if (err != nil) != want {
+			t.Errorf("context %q: got %v, want a refusal: %v", context, err, want)
+		}
+	}
+}
