@@ -38,7 +38,7 @@ VERSION ?= $(shell git describe --tags --always --dirty)
 binaries: ## dist/: a binary for each of PLATFORMS (compiles every package anew for each)
 	rm -rf dist && mkdir dist
 	$(foreach p,$(PLATFORMS),CGO_ENABLED=0 GOOS=$(firstword $(subst /, ,$p)) GOARCH=$(word 2,$(subst /, ,$p)) $(GO) build -tags 'disable_grpc_modules $(word 3,$(subst /, ,$p))' -trimpath -buildvcs=false \
-		-ldflags "-s -w -X github.com/paretopress/paretopress/internal/cli.Version=$(VERSION)" \
+		-ldflags "-s -w -X github.com/paretopress/paretopress/internal/app/cli.Version=$(VERSION)" \
 		-o dist/paretopress-$(VERSION)-$(subst /,-,$p)$(if $(filter windows/%,$p),.exe) ./cmd/paretopress &&) true
 
 wheels: binaries ## those, a wheel for each, and a formula for Homebrew
@@ -125,17 +125,17 @@ generated: generate ## whether the assembly is what its generator writes, and th
 	$(GO) test -C internal/kernel/_gen ./...
 
 histories: ## record the workflow histories that the replay tests read
-	$(GO) test ./internal/devserver -run TestRuns -record
+	$(GO) test ./internal/app/devserver -run TestRuns -record
 
 cluster: ## a job on a Temporal server with PostgreSQL, its worker in another data folder (apt-get install postgresql; minutes)
-	$(GO) test ./internal/devserver -count=1 -run TestCluster -cluster -v
+	$(GO) test ./internal/app/devserver -count=1 -run TestCluster -cluster -v
 
 cluster-faults: ## the 200 faults on that server; PARETOPRESS_FAULTS_SERVER=HOST:PORT make faults takes any other
-	PARETOPRESS_FAULTS=$(FAULTS) $(GO) test ./internal/devserver -count=1 -run TestClusterFaults -cluster -timeout 95m -v
+	PARETOPRESS_FAULTS=$(FAULTS) $(GO) test ./internal/app/devserver -count=1 -run TestClusterFaults -cluster -timeout 95m -v
 
 GENERATIONS ?= 10000
 scale: ## what orchestration costs: 64 slots, batches of a second, a search of GENERATIONS (ten minutes on two cores that do nothing else)
-	$(GO) test ./internal/devserver -count=1 -timeout 1h -run 'TestBusy|TestGenerations' -scale -generations $(GENERATIONS) -v
+	$(GO) test ./internal/app/devserver -count=1 -timeout 1h -run 'TestBusy|TestGenerations' -scale -generations $(GENERATIONS) -v
 
 FUZZED ?= $(call having,^func Fuzz)
 fuzz: ## every fuzz test for FUZZTIME (30s; 1000x: so many inputs)
@@ -213,7 +213,7 @@ check-report: ## REPORT, the report.html of a run, in headless Chromium (apt-get
 	.venv-report/bin/python bench/peers/check_report.py "$(REPORT)" --out .venv-report/report
 
 examples: ## the commands of the README and of all guides, on the built-in model (takes some minutes)
-	$(GO) test ./internal/cli -count=1 -timeout 30m -run TestGuides -all-guides -v
+	$(GO) test ./internal/app/cli -count=1 -timeout 30m -run TestGuides -all-guides -v
 
 speed: peers ## the forward pass beside PyTorch's, in alternating rounds (PARETOPRESS_SMOLLM2 names the .gguf file)
 	$(GO) test -c -o .venv/engine.test ./engine

@@ -8,11 +8,11 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/paretopress/paretopress/bank"
-	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/app/catalog"
+	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/outfile"
-	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/internal/resolve"
 )
 
 // Runtime is the program that will load the compressed model. It determines the output format.

@@ -7,9 +7,9 @@ import (
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/check"
 	"github.com/paretopress/paretopress/evalworker/score"
+	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/internal/resolve"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/workflows/payload"
 )

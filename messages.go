@@ -8,8 +8,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/internal/resolve"
 )
 
 // fieldNames maps command-line flags, which the internal packages name in their messages, to the

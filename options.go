@@ -10,12 +10,12 @@ import (
 
 	"go.temporal.io/sdk/client"
 
-	"github.com/paretopress/paretopress/internal/catalog"
+	"github.com/paretopress/paretopress/internal/app/catalog"
+	"github.com/paretopress/paretopress/internal/app/resolve"
+	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/llama"
-	"github.com/paretopress/paretopress/internal/resolve"
-	"github.com/paretopress/paretopress/internal/ui"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 

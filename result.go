@@ -7,7 +7,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/evalworker/writer"
-	"github.com/paretopress/paretopress/internal/resolve"
+	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/report"
 )

@@ -14,7 +14,7 @@ import (
 // TestReplay replays recorded histories. It fails if the code now decides differently than it did
 // when they were recorded, which would break runs in progress. The histories are recorded by
 //
-//	go test ./internal/devserver -run TestRuns -record
+//	go test ./internal/app/devserver -run TestRuns -record
 //
 // A change that breaks the replay needs workflow.GetVersion; record again only to add histories.
 func TestReplay(t *testing.T) {

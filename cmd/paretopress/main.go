@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/paretopress/paretopress/internal/cli"
+	"github.com/paretopress/paretopress/internal/app/cli"
 	"github.com/paretopress/paretopress/internal/machine"
 )
 

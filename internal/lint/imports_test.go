@@ -18,18 +18,18 @@ const module = "github.com/paretopress/paretopress"
 // arrows lists, for each package of the module, the packages of the module that it may import.
 // Every package must be listed: adding one means deciding what it may import.
 var arrows = map[string][]string{
-	"cmd/paretopress":                  {"internal/cli", "internal/machine"},
+	"cmd/paretopress":                  {"internal/app/cli", "internal/machine"},
 	"evalworker/check":                 {"evalworker/drafts", "evalworker/corpus", "evalworker/evaluator", "evalworker/task", "internal/fault", "internal/ordered", "model", "model/tokenizer", "objective", "workflows/payload"},
-	".":                                {"bank", "evalworker/rundir", "internal/durable", "internal/hub", "internal/outfile", "search", "evalworker/writer", "evalworker", "evalworker/check", "evalworker/front", "evalworker/results", "evalworker/score", "internal/catalog", "internal/fault", "internal/jobs", "internal/kernel", "internal/llama", "internal/resolve", "internal/ui", "objective", "report", "workflows", "workflows/payload"},
-	"internal/ui":                      {"evalworker/front", "export", "internal/jobs", "objective", "report", "workflows", "workflows/payload"},
-	"internal/catalog":                 {"internal/outfile", "evalworker", "evalworker/front", "evalworker/results", "evalworker/rundir", "evalworker/training", "internal/durable", "internal/fault", "internal/jobdir", "internal/jobs", "internal/start", "internal/ui", "workflows", "workflows/payload"},
-	"internal/resolve":                 {"internal/outfile", "internal/command", "bank", "evalworker", "evalworker/check", "evalworker/drafts", "evalworker/evaluator", "evalworker/evaluator/llama", "evalworker/forecast", "evalworker/front", "evalworker/host", "evalworker/inputs", "evalworker/price", "evalworker/remote", "evalworker/results", "evalworker/rundir", "evalworker/score", "evalworker/task", "evalworker/training", "evalworker/writer", "export", "internal/catalog", "internal/device", "internal/durable", "internal/fault", "internal/hub", "internal/jobdir", "internal/jobs", "internal/kernel", "internal/llama", "internal/machine", "internal/packed", "internal/plaintext", "internal/start", "internal/ui", "level", "model", "objective", "report", "search", "space", "workflows", "workflows/payload"},
-	"internal/launch":                  {"bank", "evalworker", "evalworker/evaluator", "evalworker/front", "evalworker/remote", "internal/catalog", "internal/codec", "internal/devserver", "internal/devserver/lease", "internal/durable", "internal/fault", "internal/hub", "internal/jobdir", "internal/joblog", "internal/jobs", "internal/machine", "internal/metrics", "internal/resolve", "internal/store", "internal/store/cloud", "internal/ui", "workflows", "workflows/payload"},
-	"internal/summary":                 {"evalworker/check", "evalworker/evaluator", "evalworker/forecast", "evalworker/front", "evalworker/price", "evalworker/results", "evalworker/training", "evalworker/writer", "internal/catalog", "internal/durable", "internal/jobdir", "internal/jobs", "internal/launch", "internal/resolve", "internal/start", "internal/ui", "level", "model", "objective", "report", "search", "space", "workflows/payload"},
-	"internal/cli":                     {"bank", "evalworker", "evalworker/check", "evalworker/evaluator", "evalworker/evaluator/llama", "evalworker/front", "evalworker/host", "evalworker/importer", "evalworker/inputs", "evalworker/price", "evalworker/remote", "evalworker/results", "evalworker/rundir", "evalworker/score", "evalworker/speed", "evalworker/task", "evalworker/training", "internal/catalog", "internal/codec", "internal/collection", "internal/device", "internal/devserver", "internal/durable", "internal/fault", "internal/hub", "internal/jobdir", "internal/jobs", "internal/kernel", "internal/launch", "internal/llama", "internal/publish", "internal/resolve", "internal/start", "internal/summary", "internal/ui", "internal/workpool", "level", "model", "objective", "report", "search", "workflows", "workflows/payload"},
-	"internal/publish":                 {"internal/start", "evalworker", "evalworker/corpus", "evalworker/front", "evalworker/price", "evalworker/score", "export", "internal/catalog", "internal/collection", "internal/durable", "internal/fault", "internal/hub", "internal/jobs", "internal/launch", "internal/resolve", "internal/summary", "internal/ui", "model", "objective", "search", "workflows/payload"},
-	"internal/start":                   {"internal/jobs"},
-	"internal/collection":              {"export", "internal/durable", "internal/hub", "internal/jobs", "internal/start", "model", "model/gguf", "objective", "report"},
+	".":                                {"bank", "evalworker/rundir", "internal/durable", "internal/hub", "internal/outfile", "search", "evalworker/writer", "evalworker", "evalworker/check", "evalworker/front", "evalworker/results", "evalworker/score", "internal/app/catalog", "internal/fault", "internal/jobs", "internal/kernel", "internal/llama", "internal/app/resolve", "internal/app/ui", "objective", "report", "workflows", "workflows/payload"},
+	"internal/app/ui":                  {"evalworker/front", "export", "internal/jobs", "objective", "report", "workflows", "workflows/payload"},
+	"internal/app/catalog":             {"internal/outfile", "evalworker", "evalworker/front", "evalworker/results", "evalworker/rundir", "evalworker/training", "internal/durable", "internal/fault", "internal/jobdir", "internal/jobs", "internal/app/start", "internal/app/ui", "workflows", "workflows/payload"},
+	"internal/app/resolve":             {"internal/outfile", "internal/command", "bank", "evalworker", "evalworker/check", "evalworker/drafts", "evalworker/evaluator", "evalworker/evaluator/llama", "evalworker/forecast", "evalworker/front", "evalworker/host", "evalworker/inputs", "evalworker/price", "evalworker/remote", "evalworker/results", "evalworker/rundir", "evalworker/score", "evalworker/task", "evalworker/training", "evalworker/writer", "export", "internal/app/catalog", "internal/device", "internal/durable", "internal/fault", "internal/hub", "internal/jobdir", "internal/jobs", "internal/kernel", "internal/llama", "internal/machine", "internal/packed", "internal/plaintext", "internal/app/start", "internal/app/ui", "level", "model", "objective", "report", "search", "space", "workflows", "workflows/payload"},
+	"internal/app/launch":              {"bank", "evalworker", "evalworker/evaluator", "evalworker/front", "evalworker/remote", "internal/app/catalog", "internal/app/codec", "internal/app/devserver", "internal/app/devserver/lease", "internal/durable", "internal/fault", "internal/hub", "internal/jobdir", "internal/app/joblog", "internal/jobs", "internal/machine", "internal/app/metrics", "internal/app/resolve", "internal/store", "internal/store/cloud", "internal/app/ui", "workflows", "workflows/payload"},
+	"internal/app/summary":             {"evalworker/check", "evalworker/evaluator", "evalworker/forecast", "evalworker/front", "evalworker/price", "evalworker/results", "evalworker/training", "evalworker/writer", "internal/app/catalog", "internal/durable", "internal/jobdir", "internal/jobs", "internal/app/launch", "internal/app/resolve", "internal/app/start", "internal/app/ui", "level", "model", "objective", "report", "search", "space", "workflows/payload"},
+	"internal/app/cli":                 {"bank", "evalworker", "evalworker/check", "evalworker/evaluator", "evalworker/evaluator/llama", "evalworker/front", "evalworker/host", "evalworker/importer", "evalworker/inputs", "evalworker/price", "evalworker/remote", "evalworker/results", "evalworker/rundir", "evalworker/score", "evalworker/speed", "evalworker/task", "evalworker/training", "internal/app/catalog", "internal/app/codec", "internal/app/collection", "internal/device", "internal/app/devserver", "internal/durable", "internal/fault", "internal/hub", "internal/jobdir", "internal/jobs", "internal/kernel", "internal/app/launch", "internal/llama", "internal/app/publish", "internal/app/resolve", "internal/app/start", "internal/app/summary", "internal/app/ui", "internal/workpool", "level", "model", "objective", "report", "search", "workflows", "workflows/payload"},
+	"internal/app/publish":             {"internal/app/start", "evalworker", "evalworker/corpus", "evalworker/front", "evalworker/price", "evalworker/score", "export", "internal/app/catalog", "internal/app/collection", "internal/durable", "internal/fault", "internal/hub", "internal/jobs", "internal/app/launch", "internal/app/resolve", "internal/app/summary", "internal/app/ui", "model", "objective", "search", "workflows/payload"},
+	"internal/app/start":               {"internal/jobs"},
+	"internal/app/collection":          {"export", "internal/durable", "internal/hub", "internal/jobs", "internal/app/start", "model", "model/gguf", "objective", "report"},
 	"internal/generaltext":             {},
 	"evalworker":                       {"internal/outfile", "evalworker/fitness", "evalworker/refine", "internal/machine", "bank", "evalworker/builder", "evalworker/corpus", "evalworker/evaluator", "evalworker/forecast", "evalworker/front", "evalworker/host", "evalworker/inputs", "evalworker/price", "evalworker/remote", "evalworker/results", "evalworker/rundir", "evalworker/score", "evalworker/speed", "evalworker/survey", "evalworker/task", "evalworker/training", "evalworker/writer", "export", "internal/durable", "internal/fault", "internal/hub", "internal/jobdir", "internal/jobs", "internal/store", "level", "model", "model/tokenizer", "objective", "report", "search", "space", "workflows", "workflows/payload"},
 	"space":                            {"bank", "export", "level", "model", "nas", "search", "sparseft", "internal/device", "internal/fault", "internal/jobs", "internal/packed"},
@@ -37,9 +37,9 @@ var arrows = map[string][]string{
 	"internal/store/cloud":             {"internal/fault"},
 	"internal/store/storetest":         {},
 	"internal/store":                   {"internal/machine", "internal/durable", "internal/fault"},
-	"internal/codec":                   {},
-	"internal/joblog":                  {"workflows"},
-	"internal/metrics":                 {"workflows", "workflows/payload"},
+	"internal/app/codec":               {},
+	"internal/app/joblog":              {"workflows"},
+	"internal/app/metrics":             {"workflows", "workflows/payload"},
 	"internal/jobs":                    {"internal/command", "internal/device", "search", "nas", "sparseft", "objective", "internal/durable", "internal/fault", "internal/plaintext", "internal/jobdir"},
 	"evalworker/evaluator":             {"bank", "engine", "internal/fault", "internal/hub", "internal/machine", "internal/packed", "level", "model", "nas", "workflows/payload"},
 	"evalworker/writer":                {"model/gguf", "bank", "evalworker/corpus", "evalworker/evaluator", "evalworker/training", "export", "internal/durable", "internal/fault", "internal/packed", "level", "model", "sparseft", "workflows/payload"},
@@ -91,8 +91,8 @@ var arrows = map[string][]string{
 	"internal/hub":                     {"internal/fault", "internal/durable", "internal/machine", "internal/purpose", "internal/safetensors"},
 	"internal/purpose":                 {"internal/fault", "model/gguf"},
 	"internal/hub/hubtest":             {},
-	"internal/devserver":               {"internal/devserver/lease", "workflows"},
-	"internal/devserver/lease":         {"internal/durable", "internal/fault"},
+	"internal/app/devserver":           {"internal/app/devserver/lease", "workflows"},
+	"internal/app/devserver/lease":     {"internal/durable", "internal/fault"},
 	"internal/lint":                    {},
 	"bench/largemodel":                 {"internal/modeltest"},
 	"bench/picture":                    {"export", "objective", "report"},
@@ -134,7 +134,7 @@ var tests = map[string][]string{
 	"cmd/paretopress":            {"internal/store/storetest", "internal/durable", "internal/modeltest"},
 	"internal/store":             {"internal/store/cloud", "internal/store/storetest"},
 	".":                          {"internal/hub/hubtest", "internal/modeltest"},
-	"internal/cli":               {".", "internal/builtin", "internal/devserver/lease", "internal/hub/hubtest", "internal/llama/llamatest", "internal/modeltest", "internal/packed", "internal/store", "internal/store/cloud", "internal/store/storetest", "model/gguf", "space"},
+	"internal/app/cli":           {".", "internal/builtin", "internal/app/devserver/lease", "internal/hub/hubtest", "internal/llama/llamatest", "internal/modeltest", "internal/packed", "internal/store", "internal/store/cloud", "internal/store/storetest", "model/gguf", "space"},
 	"evalworker/evaluator":       {"internal/modeltest"},
 	"evalworker/corpus":          {"internal/modeltest"},
 	"evalworker/drafts":          {"internal/modeltest"},
@@ -160,9 +160,9 @@ var tests = map[string][]string{
 	"internal/kernel":            {"internal/kernel/kerneltest"},
 	"internal/builtin":           {"internal/safetensors"},
 	"internal/hub":               {"internal/hub/hubtest", "model/gguf"},
-	"internal/collection":        {"internal/hub/hubtest", "internal/modeltest"},
-	"internal/metrics":           {"workflows/flowtest"},
-	"internal/devserver":         {"workflows/flowtest", "internal/codec", "internal/jobs", "internal/modeltest", "workflows/payload"},
+	"internal/app/collection":    {"internal/hub/hubtest", "internal/modeltest"},
+	"internal/app/metrics":       {"workflows/flowtest"},
+	"internal/app/devserver":     {"workflows/flowtest", "internal/app/codec", "internal/jobs", "internal/modeltest", "workflows/payload"},
 	"internal/packed":            {"internal/kernel/kerneltest"},
 	"internal/llama":             {"internal/llama/llamatest", "internal/modeltest"},
 	"evalworker/training":        {"evalworker/training/trainingtest", "internal/modeltest"},
@@ -177,8 +177,8 @@ var tests = map[string][]string{
 // restricted lists packages outside the module that only the named packages may import. The
 // Temporal server takes minutes to compile; tests of other packages must not wait for it.
 var restricted = map[string][]string{
-	"go.temporal.io/server":           {"internal/devserver"},
-	"github.com/temporalio/ui-server": {"internal/devserver"},
+	"go.temporal.io/server":           {"internal/app/devserver"},
+	"github.com/temporalio/ui-server": {"internal/app/devserver"},
 	"github.com/ebitengine/purego":    {"internal/llama"}, // with it a program on Linux needs glibc
 }
 
@@ -211,6 +211,9 @@ func TestImportArrows(t *testing.T) {
 				if !test && !slices.Contains(allowed, inner) && !mayUseSystem(dir, inner) {
 					t.Errorf("%s: %s may not import %s", file, dir, inner)
 				}
+				if within(inner, "internal/app") && !isApplication(dir) {
+					t.Errorf("%s: %s is below internal/app, so it may not import %s", file, dir, inner)
+				}
 				continue
 			}
 			for prefix, who := range restricted {
@@ -230,6 +233,12 @@ func TestImportArrows(t *testing.T) {
 			t.Errorf("the table of import arrows names %s, which has no Go file", dir)
 		}
 	}
+}
+
+// isApplication reports whether a package stands above evalworker. Whatever the tables say, no
+// other package may import internal/app.
+func isApplication(dir string) bool {
+	return dir == "." || within(dir, "cmd") || within(dir, "internal/app")
 }
 
 // within reports whether the import path imp is prefix or below it.

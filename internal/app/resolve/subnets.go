@@ -1,0 +1,111 @@
+package resolve
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/paretopress/paretopress/evalworker/inputs"
+	"github.com/paretopress/paretopress/evalworker/training"
+	"github.com/paretopress/paretopress/internal/app/catalog"
+	"github.com/paretopress/paretopress/internal/app/ui"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/level"
+	"github.com/paretopress/paretopress/search"
+)
+
+// SubnetsPlan is a search for subnetworks that is about to be started or resumed.
+type SubnetsPlan = Plan[jobs.Subnets]
+
+var subnetsShape = shape[jobs.Subnets]{kind: catalog.Subnets, read: jobs.ReadSubnets, key: func(j jobs.Subnets) ([]byte, error) {
+	j.Bank = ""
+	return yaml.Marshal(j)
+}}
+
+// PlanSubnets derives the job's id and folder from the job and checks what the folder holds.
+func (rs *Resolver) PlanSubnets(ctx context.Context, r Request[jobs.Subnets]) (SubnetsPlan, error) {
+	if err := rs.Catalog.CheckWritable(r.Where); err != nil {
+		return SubnetsPlan{}, err
+	}
+	if r.Resume && r.Out != "" {
+		return subnetsShape.begun(rs, r)
+	}
+	job, err := rs.buildSubnets(ctx, r)
+	if err != nil {
+		return SubnetsPlan{}, err
+	}
+	return subnetsShape.place(rs, job.Name, job, r.Where, job.Model)
+}
+
+// buildSubnets builds the job of nas as BuildJob does for a run.
+func (rs *Resolver) buildSubnets(ctx context.Context, r Request[jobs.Subnets]) (jobs.Subnets, error) {
+	job, err := r.Checked(rs.Catalog.Home())
+	if err != nil {
+		return job, err
+	}
+	job.SetNew(rs.FastByDefault())
+	if job.Bank, err = rs.BankFolder(job.Bank); err != nil {
+		return job, err
+	}
+	known := job
+	known.Size = cmp.Or(job.Size, "1GB") // the default needs the model
+	if err := known.Validate(); err != nil {
+		return job, fault.AsUsage(err)
+	}
+	for _, step := range known.Plan("/") {
+		if step.Training != nil {
+			if err := training.Validate(*step.Training); err != nil {
+				return job, fault.AsUsage(err)
+			}
+		}
+	}
+	if err := absolutePaths(pathSetting{"model", &job.Model, true}, pathSetting{"text", &job.Text, true}, pathSetting{"task", &job.Task, true}, pathSetting{"bank", &job.Bank, false}); err != nil {
+		return job, err
+	}
+	if err := rs.fetchModels(ctx, &job.Model); err != nil {
+		return job, err
+	}
+	return job, rs.setSubnetSize(ctx, &job)
+}
+
+// CheckSubnets validates the job against its model and text by its first run, whose model does not
+// exist yet but has the same shape.
+func (rs *Resolver) CheckSubnets(ctx context.Context, p SubnetsPlan) error {
+	rs.SayTask(p.Job.Task)
+	for _, step := range p.Job.Plan(p.Folder) {
+		if step.Run != nil {
+			step.Run.Model, step.Run.Text = p.Job.Model, p.Job.Text
+			return inputs.Check(ctx, *step.Run, rs.Hub())
+		}
+	}
+	return nil
+}
+
+// setSubnetSize sets the default size of the subnetwork to go on with, and checks that it is one of
+// those that are trained.
+func (rs *Resolver) setSubnetSize(ctx context.Context, job *jobs.Subnets) error {
+	ck, err := rs.OpenAny(ctx, job.Model)
+	if err != nil {
+		return err
+	}
+	if c := ck.Config(); c.Listed() {
+		return fmt.Errorf("nas cannot make %s narrower or shallower; use paretopress run --size to quantize it", c.Family())
+	}
+	whole := level.DenseBytes * ck.Config().Parameters()
+	job.SetSize(whole)
+	size, err := search.ParseSize(job.Size)
+	if err != nil {
+		return fault.BadSetting("size", "%w", err)
+	}
+	var blocks int64 // their bytes
+	for _, m := range ck.Config().Modules() {
+		blocks += level.DenseBytes * int64(m.Rows) * int64(m.Cols)
+	}
+	if least := whole - int64((1-job.Smallest)*float64(blocks)); size < least {
+		return fault.BadSetting("size", "%s is less than the smallest subnetwork that is trained, %s (--smallest %v)", job.Size, ui.Megabytes(least), job.Smallest)
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+package resolve
+
+import (
+	"context"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/paretopress/paretopress/evalworker/inputs"
+	"github.com/paretopress/paretopress/evalworker/training"
+	"github.com/paretopress/paretopress/internal/app/catalog"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobs"
+)
+
+// TrainingPlan is a training that is about to be started or resumed.
+type TrainingPlan = Plan[jobs.Training]
+
+var trainingShape = shape[jobs.Training]{catalog.Training, jobs.ReadTraining, func(j jobs.Training) ([]byte, error) {
+	j.Bank = ""
+	return yaml.Marshal(j)
+}, inputs.RenewedTraining}
+
+// PlanTraining derives the training's id and folder from the job and checks what the folder holds.
+// As for runs, --resume begins a job that is named and has not begun.
+func (rs *Resolver) PlanTraining(ctx context.Context, r Request[jobs.Training]) (TrainingPlan, error) {
+	if err := rs.Catalog.CheckWritable(r.Where); err != nil {
+		return TrainingPlan{}, err
+	}
+	named := r.File || r.types("model", "text", "config")
+	if r.Resume && r.Out != "" && !named {
+		p, err := trainingShape.begun(rs, r)
+		if err != nil {
+			return p, err
+		}
+		_, changed, err := inputs.RenewedTraining(p.Folder, p.Job)
+		if len(changed) > 0 {
+			err = jobs.ChangedSince(changed[0], catalog.Training.Name, p.Folder)
+		}
+		return p, err
+	}
+	job, err := rs.buildTraining(ctx, r)
+	if err == nil && r.Resume && named && r.Out != "" { // which changed inputs must refuse
+		_, err = trainingShape.renew(rs, job.Name, job, r.Where)
+	}
+	if err != nil {
+		return TrainingPlan{}, err
+	}
+	r.Resume = r.Resume && !named
+	return trainingShape.place(rs, job.Name, job, r.Where, job.Model, job.Teacher)
+}
+
+// buildTraining builds the job of a training as BuildJob does for a run.
+func (rs *Resolver) buildTraining(ctx context.Context, r Request[jobs.Training]) (jobs.Training, error) {
+	job, err := r.Checked(rs.Catalog.Home())
+	if err != nil {
+		return job, err
+	}
+	switch density, params := r.types("density"), r.types("params"); { // one replaces the other
+	case density && !params:
+		job.Params = 0
+	case params && !density:
+		job.Density = 0
+	}
+	job.Instructions = job.Instructions || !job.HasInstructions() && jobs.HasInstructions(job.Text)
+	job.SetNew(rs.FastByDefault())
+	if err := training.Validate(job); err != nil {
+		return job, fault.AsUsage(err)
+	}
+	if job.Bank != "" && job.Config == "" {
+		return job, fault.Usage("--bank needs --config")
+	}
+	job.Bank = rs.FindBank(job.Bank)
+	err = absolutePaths(pathSetting{"model", &job.Model, true}, pathSetting{"teacher", &job.Teacher, true}, pathSetting{"config", &job.Config, true}, pathSetting{"bank", &job.Bank, true}, pathSetting{"subnets", &job.Subnets, true}, pathSetting{"text", &job.Text, true})
+	if err != nil {
+		return job, err
+	}
+	return job, rs.fetchModels(ctx, &job.Model, &job.Teacher) // last: it may take long
+}

@@ -1,0 +1,284 @@
+package summary
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/evalworker/forecast"
+	"github.com/paretopress/paretopress/evalworker/price"
+	"github.com/paretopress/paretopress/evalworker/training"
+	"github.com/paretopress/paretopress/internal/app/catalog"
+	"github.com/paretopress/paretopress/internal/app/resolve"
+	"github.com/paretopress/paretopress/internal/app/ui"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/search"
+	"github.com/paretopress/paretopress/space"
+)
+
+// dryRunReport is the result of run --dry-run with --json.
+type dryRunReport struct {
+	Run      string   `json:"run"`
+	Folder   string   `json:"folder"`
+	Job      jobs.Run `json:"job"`
+	Cost     runCost  `json:"cost"`
+	Download int64    `json:"download_bytes,omitempty"` // of a model that is not here yet, like the next
+	Memory   int64    `json:"memory_bytes,omitempty"`
+	Notes    []string `json:"notes,omitempty"`
+	Unfit    string   `json:"unfit,omitempty"` // why the run would stop before any work or download
+	BesideJob
+}
+
+// newDryRunReport returns the report on a run. noRoom says why it does not fit on this machine, if
+// it does not.
+func newDryRunReport(p resolve.RunPlan, beside BesideJob, cost runCost, on resolve.SizeCheck, noRoom error) dryRunReport {
+	f := cost.Forecast
+	cost.BankBytes = f.Disk
+	cost.Seconds = forecastSeconds{Text: f.Text.Seconds(), Levels: f.Levels.Seconds(), Search: f.Search.Seconds(), Refine: f.Refine.Seconds(), HeldOut: f.HeldOut.Seconds()}
+	r := dryRunReport{Run: p.ID, Folder: p.Folder, Job: p.Job, Cost: cost, Notes: on.Remarks, BesideJob: beside}
+	if on.Pointless != nil && !p.Force {
+		r.Unfit = on.Pointless.Error()
+	} else if noRoom != nil {
+		r.Unfit = noRoom.Error()
+	}
+	return r
+}
+
+// printJob prints a job as its file has it, below a comment that says where it would be, and above
+// remarks on it.
+func (pr *Printer) printJob(k catalog.Kind, at catalog.Location, job any, remarks ...string) error {
+	data, err := yaml.Marshal(job)
+	if err != nil {
+		return err
+	}
+	pr.Printf("# %s %s in %s\n%s", k.Name, at.ID, at.Folder, data)
+	for _, remark := range remarks {
+		pr.Printf("# %s\n", remark)
+	}
+	return nil
+}
+
+// dryRunAhead prints the job and what it will take on a model that is not downloaded yet.
+func (pr *Printer) dryRunAhead(p resolve.RunPlan, beside BesideJob) error {
+	u := pr.Resolver.Ahead
+	o := pr.Resolver.Outlook(p.Job, u.Config)
+	cost := runCost{Units: len(u.Config.Matrices()), SearchTokens: p.Job.Budget, SearchMACs: searchMACs(p.Job, u.Config)}
+	cost.Forecast = forecast.Forecast{Text: o.Text, Levels: o.Levels, Disk: o.Inputs + o.Files, DiskMost: o.Inputs + o.Files}
+	r := newDryRunReport(p, beside, cost, resolve.FitsAhead(p.Job, u.Config, u.Bytes), pr.Resolver.CheckAhead(p.Job, u, o))
+	if pr.JSON {
+		r.Download, r.Memory = u.Bytes, o.Memory
+		return pr.PrintJSON(r)
+	}
+	if err := pr.printJob(catalog.Run, p.Location, submission{p.Job, beside}, r.Notes...); err != nil {
+		return err
+	}
+	pr.Printf("# ahead   %s to download; then expect %s\n", ui.Megabytes(u.Bytes), resolve.OutlookText(o))
+	if note := resolve.TextNote(o.Text); note != "" {
+		pr.Printf("# note    %s\n", note)
+	}
+	if r.Unfit != "" {
+		pr.Printf("# unfit   %s\n", r.Unfit)
+	}
+	pr.Printf("# note    these estimates are based on the model's tensor shapes; " +
+		"the run measures its actual speed after the download\n")
+	return nil
+}
+
+// DryRun prints the job and its cost.
+func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJob) error {
+	var ck *model.Checkpoint
+	var err error
+	if pr.Resolver.Ahead == nil {
+		ck, err = pr.Resolver.OpenAny(ctx, p.Job.Model)
+	}
+	if pr.Resolver.Ahead != nil { // also of a run that has begun, whose model has left the cache
+		return pr.dryRunAhead(p, beside)
+	}
+	if err != nil {
+		return err
+	}
+	if err := pr.Resolver.CheckLlama(ctx, p.Job, ck); err != nil {
+		return err
+	}
+	var on resolve.SizeCheck
+	if !p.Exists {
+		if on = resolve.CheckSizes(p.Job, ck, p.Searched.Space); p.Searched.Plan != nil {
+			on.Note("method  %v", p.Searched.Plan)
+		}
+	} else if p.Searched.Space, p.Searched.Target, err = space.Of(ck, p.Job); err != nil {
+		return err
+	}
+	cost, err := estimate(p.Job, ck, p.Searched.Space)
+	if err != nil {
+		return err
+	}
+	var shapes forecast.Outlook
+	if c := ck.Config(); c.Parameters() > resolve.MeasuredParameters && evaluator.InEngine(c) && p.Job.Evaluator != jobs.EvaluatorLlama {
+		shapes = pr.Resolver.Outlook(p.Job, c)
+	}
+	if shapes.Levels > 0 {
+		cost.Forecast = shapes.Forecast(p.Job, p.Searched.Space)
+		on.Note("note    these estimates are based on the model's tensor shapes, "+
+			"and assume %s of memory and nothing cached by earlier runs; the run measures its actual speed when it starts", ui.Megabytes(shapes.Memory))
+	} else if cost.Forecast, err = pr.Resolver.Forecast(ctx, p); err != nil {
+		return err
+	}
+	if note := resolve.TimeNote(p.Job.Time, cost.Forecast); note != "" {
+		on.Note("note    %s", note)
+	}
+	pr.Resolver.SayTemplate(p.Job, ck)
+	pr.Resolver.SayTask(p.Job.Task)
+	pr.Resolver.SayImportance(p.Job, ck)
+	r := newDryRunReport(p, beside, cost, on, resolve.CheckDisks(p.Job.Bank, cost.Forecast.Disk, p.Folder, on.Files))
+	if pr.JSON {
+		return pr.PrintJSON(r)
+	}
+	if err := pr.printJob(catalog.Run, p.Location, submission{p.Job, beside}, r.Notes...); err != nil {
+		return err
+	}
+	if r.Unfit != "" {
+		pr.Printf("# stops   %s\n", r.Unfit)
+	}
+	pr.Printf("# levels  %d ways to store the model's %d units (the parts that are compressed separately)\n", cost.Levels, cost.Units)
+	pr.Printf("# disk    %s\n", resolve.DiskText(cost.Forecast))
+	pr.sayRooms(p.Job, ck)
+	if p.Job.Budget < jobs.NoBudget { // otherwise --time ends it
+		pr.Printf("# search  %s tokens to evaluate candidates, about %.3g multiply-adds\n", ui.Count(cost.SearchTokens), cost.SearchMACs)
+	}
+	pr.Printf("# expect  %s (estimated for this machine)\n", resolve.ForecastText(cost.Forecast, p.Quick || !evaluator.InEngine(ck.Config()))) // which has no steps
+	if note := resolve.TextNote(cost.Forecast.Text); note != "" {
+		pr.Printf("# note    %s\n", note)
+	}
+	if p.Job.Heal != "" {
+		point, others := p.Job.HealTokens()
+		pr.Printf("# heal    %s training tokens for each healed model", ui.Count(point))
+		if others > 0 {
+			pr.Printf(", and up to %s more to select it from %d configurations", ui.Count(others), jobs.HealMixes)
+		}
+		pr.Printf("\n")
+	}
+	return nil
+}
+
+// BesideJob is what a submission says beside its job. A dry run prints it, so that its output is
+// one.
+type BesideJob struct {
+	Quick  bool    `json:"quick,omitempty" yaml:"quick,omitempty"`
+	Team   string  `json:"team,omitempty" yaml:"team,omitempty"`
+	Weight float32 `json:"weight,omitempty" yaml:"weight,omitempty"`
+}
+
+// submission is a job with what is said beside it, as YAML.
+type submission struct {
+	jobs.Run  `yaml:",inline"`
+	BesideJob `yaml:",inline"`
+}
+
+// sayRooms prints what caches leave to the weights of a job with a budget of memory.
+func (pr *Printer) sayRooms(job jobs.Run, ck *model.Checkpoint) {
+	memory, err := search.ParseSize(job.Memory)
+	if job.Memory == "" || err != nil || job.Deployable != jobs.DeployableGGUF {
+		return
+	}
+	var rooms []string
+	c := jobs.Cache{Context: job.ContextTokens(ck.Config().MaxPositions), Batch: 128} // the smallest that a run chooses
+	for _, t := range []string{"f16", "q8_0", "q4_0"} {
+		c.Keys, c.Values = t, t
+		if m, err := price.MemoryAt(ck, &c); err == nil && m.Total()-m.Weights < memory {
+			rooms = append(rooms, fmt.Sprintf("%s with the KV cache in %s", ui.Megabytes(memory-m.Total()+m.Weights), t))
+		}
+	}
+	if len(rooms) > 0 {
+		pr.Printf("# memory  at %d tokens of context, the weights can take up to %s\n", c.Context, strings.Join(rooms, ", "))
+	}
+}
+
+// DryRunTraining prints the job of a training and the weights that it will train.
+func (pr *Printer) DryRunTraining(ctx context.Context, p resolve.TrainingPlan) error {
+	plan, err := training.NewPlan(ctx, p.Job, pr.Resolver.Hub())
+	if err != nil {
+		return err
+	}
+	if pr.JSON {
+		return pr.PrintJSON(struct {
+			Training string        `json:"training"`
+			Folder   string        `json:"folder"`
+			Job      jobs.Training `json:"job"`
+			Plan     training.Plan `json:"plan"`
+		}{p.ID, p.Folder, p.Job, plan})
+	}
+	if err := pr.printJob(catalog.Training, p.Location, p.Job); err != nil {
+		return err
+	}
+	pr.Printf("# trains  %s parameters in %d matrices, %s, learning rate %.3g\n", ui.Count(plan.Trainable), plan.Targets, plan.Method, plan.LearningRate)
+	pr.Printf("# learns  %d steps, %s training tokens, from %d examples", plan.Steps, ui.Count(plan.Tokens), plan.Examples)
+	if plan.Cut > 0 || plan.Left > 0 {
+		pr.Printf(", %d of them truncated, %d others skipped", plan.Cut, plan.Left)
+	}
+	pr.Printf("; %d held out\n", plan.HeldOut)
+	if plan.Note != "" {
+		pr.Printf("# note    %s\n", plan.Note)
+	}
+	where := "merged into"
+	if plan.Beside > 0 {
+		where = ui.Megabytes(plan.Beside) + " of it stored separately from"
+	}
+	pr.Printf("# delta   %s, %s the %s model\n", ui.Megabytes(plan.DeltaBytes), where, ui.Megabytes(plan.Bytes))
+	if plan.Regrow > 0 {
+		pr.Printf("# size    %s pruned weights may be restored without exceeding %s\n", ui.Count(plan.Regrow), p.Job.Size)
+	}
+	return nil
+}
+
+// runCost is the estimated cost of a run.
+type runCost struct {
+	Units        int     `json:"units"`
+	Levels       int     `json:"levels"`        // of all units, as far as a bank must hold them
+	BankBytes    int64   `json:"bank_bytes"`    // that are stored for the first answer, by the forecast
+	SearchTokens int64   `json:"search_tokens"` // on which candidates are evaluated
+	SearchMACs   float64 `json:"search_macs"`   // multiply-adds for these tokens, with the dense head for the KL
+
+	Forecast forecast.Forecast `json:"forecast"` // durations in nanoseconds, on this machine
+	Seconds  forecastSeconds   `json:"seconds"`  // the same durations
+}
+
+// forecastSeconds holds the durations of a forecast in seconds. The first file is there after Text
+// and Levels.
+type forecastSeconds struct {
+	Text    float64 `json:"text"`
+	Levels  float64 `json:"levels"`
+	Search  float64 `json:"search"`
+	Refine  float64 `json:"refine"`
+	HeldOut float64 `json:"held_out"`
+}
+
+// estimate returns the cost of a job on a model.
+func estimate(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (runCost, error) {
+	cost := runCost{Units: len(searched.Units), SearchTokens: job.Budget, SearchMACs: searchMACs(job, ck.Config())}
+	parsed, err := space.Levels(searched)
+	if err != nil {
+		return cost, err
+	}
+	for i, u := range searched.Units {
+		for _, l := range parsed[i] {
+			if space.FromBank(job, l) {
+				cost.Levels += len(u.Parts())
+			}
+		}
+	}
+	return cost, nil
+}
+
+// searchMACs returns the multiply-adds for the tokens of a search.
+func searchMACs(job jobs.Run, c model.Config) float64 {
+	var weights int64
+	for _, m := range c.Modules() {
+		weights += int64(m.Rows) * int64(m.Cols)
+	}
+	head := int64(c.Vocab) * int64(c.Hidden)
+	return float64(job.Budget) * float64(weights+2*head)
+}
