@@ -5,6 +5,7 @@ import (
 
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/model/gguf"
+	"github.com/paretopress/paretopress/model/tokenizer"
 )
 
 // Label is what the keys of a published GGUF file say about it, to the hub and to runtimes that
@@ -50,7 +51,10 @@ func (l Label) apply(meta gguf.Metadata) gguf.Metadata {
 		meta = without(meta, prefix)
 	}
 	o := l.Origin
-	keys := append([][2]string{{"general.name", l.Name}}, o.licenseKeys()...)
+	if l.Name != "" {
+		tokenizer.RenameGGUF(&meta, l.Name)
+	}
+	keys := o.licenseKeys()
 	if owner, name, ok := strings.Cut(o.BaseModel, "/"); ok {
 		meta = without(meta, "general.base_model.") // the source's own ancestors
 		meta.Set("general.base_model.count", uint32(1))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/model/gguf"
+	"github.com/paretopress/paretopress/model/tokenizer"
 )
 
 // keys sets the metadata of the file: the keys of a GGUF checkpoint with the necessary changes, or
@@ -33,7 +34,7 @@ func (f *file) keys(ck *model.Checkpoint, name string) error {
 // generation_config.json was edited. End tokens always stay, since the model would not stop without
 // them: keys that llama.cpp does not need make room for them.
 func (f *file) shorten(limit int64) {
-	f.meta = without(f.meta, "general.name")
+	tokenizer.RenameGGUF(&f.meta, "")
 	if f.size() > limit {
 		f.meta = without(f.meta, keyLicense)
 	}

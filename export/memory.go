@@ -229,6 +229,7 @@ func rotated(head int) int { return head & -head }
 // many layers one sees all tokens.
 var slidingEvery = map[string]int{
 	"gemma2": 2, "gemma3": 6, "gemma3n": 5, "cohere2": 4, "olmo2": 4, "gpt-oss": 2, "llama4": 4, "exaone-moe": 4, "smallthinker": 4, "afmoe": 4,
+	"muse-glimmer": 4,
 }
 
 // architecture reads the numbers of a model from the metadata of its file.

@@ -56,7 +56,7 @@ var arrows = map[string][]string{
 	"workflows/flowtest":               {"workflows", "objective", "workflows/payload"},
 	"search":                           {"objective"},
 	"nas":                              {"search", "model", "internal/kernel", "internal/obs"},
-	"export":                           {"level", "model", "model/gguf", "internal/durable", "internal/ordered", "internal/safetensors", "internal/packed", "internal/workpool", "objective", "internal/float16"},
+	"export":                           {"level", "model", "model/gguf", "model/tokenizer", "internal/durable", "internal/ordered", "internal/safetensors", "internal/packed", "internal/workpool", "objective", "internal/float16"},
 	"level":                            {"prune", "quant", "model", "internal/obs", "internal/packed", "internal/plaintext"},
 	"bank":                             {"internal/durable", "internal/machine", "internal/safetensors", "internal/packed"},
 	"prune":                            {"model", "nas", "internal/kernel", "internal/obs", "internal/packed", "internal/float16"},

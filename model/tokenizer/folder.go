@@ -139,7 +139,7 @@ func (t *Folder) tokens(j *tokenizerJSON, cfg settings) (*Vocabulary, error) {
 			return nil, fmt.Errorf("tokenizer.json: %w", err)
 		}
 		if !s.chars {
-			v := j.bytesVocabulary(s)
+			v := j.bytesVocabulary(s, familyPre[t.Arch])
 			v.beyond = inJSON(v.beyond)
 			return v, nil
 		}
@@ -171,6 +171,7 @@ func (t *Folder) tokens(j *tokenizerJSON, cfg settings) (*Vocabulary, error) {
 		v.AddSpacePrefix, err = s.spacePrefix()
 		v.beyond = inJSON(cmp.Or(v.beyond, err))
 		j.addTokens(v)
+		v.phi3 = j.isPhi3()
 	}
 	return v, nil
 }

@@ -36,11 +36,13 @@ func (j *tokenizerJSON) addTokens(v *Vocabulary) {
 	}
 }
 
-// bytesVocabulary returns the vocabulary of byte-level BPE.
-func (j *tokenizerJSON) bytesVocabulary(s *tokenizerSpec) *Vocabulary {
+// bytesVocabulary returns the vocabulary of byte-level BPE. usual is the family's entry in familyPre.
+func (j *tokenizerJSON) bytesVocabulary(s *tokenizerSpec, usual string) *Vocabulary {
 	v := newVocabulary(BPE)
 	v.NFC = s.normal.isNFC()
-	if v.Pre, v.beyond = ggufPreName(s.stages, v.NFC, s.whole); v.beyond != nil {
+	if usual != "" && slices.EqualFunc(ggufPre[usual].steps, s.stages, isStage) {
+		v.Pre = usual
+	} else if v.Pre, v.beyond = ggufPreName(s.stages, v.NFC, s.whole); v.beyond != nil {
 		if other, err := ggufPreName(s.stages, v.NFC, !s.whole); err == nil && s.reached() {
 			v.Pre, v.beyond = other, nil // ignore_merges makes no difference
 		}

@@ -81,6 +81,7 @@ func readGGUF(g *gguf.File) (*Vocabulary, error) {
 		}
 	}
 	v.AddSpacePrefix = v.Kind == SentencePiece && g.Bool("tokenizer.ggml.add_space_prefix", true)
+	v.phi3 = v.Kind == SentencePiece && phi3Name.MatchString(g.Metadata.String(keyName))
 	// llama.cpp adds BOS for Gemma 4 whatever the file says.
 	v.AddBOS = v.Kind == Gemma4 || g.Bool("tokenizer.ggml.add_bos_token", v.AddBOS)
 	v.AddEOS = g.Bool("tokenizer.ggml.add_eos_token", v.AddEOS)
@@ -111,6 +112,9 @@ func (v *Vocabulary) takeTokens(g *gguf.File) error {
 	}
 	if v.Kind == SentencePiece || g.Has("tokenizer.ggml.scores") {
 		scores, err := g.Floats("tokenizer.ggml.scores")
+		if err != nil && v.Kind == BPE {
+			return nil // Mistral's own files have integer scores, which byte-level BPE does not use.
+		}
 		if err != nil {
 			return err
 		}
@@ -169,6 +173,7 @@ func (v *Vocabulary) WriteGGUF(m *gguf.Metadata) {
 	for i, t := range v.Tokens {
 		tokens[i], kinds[i], scores[i] = t.Text, int(t.Type), t.Score
 	}
+	setName(m, m.String(keyName), v.phi3)
 	set := func(key string, value any) { m.Set("tokenizer."+key, value) }
 	switch v.Kind {
 	case SentencePiece:

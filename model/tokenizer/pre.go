@@ -112,6 +112,7 @@ var ggufPre = map[string]ggufPreTokenizer{
 	"gigachat":         preGPT2,
 	"trillion":         preGPT2,
 	"exaone4":          preGPT2,
+	"granite-docling":  preGPT2,
 	"smollm":           preSmolLM,
 	"starcoder":        preSmolLM,
 	"refact":           preSmolLM,
@@ -158,6 +159,12 @@ var ggufPreNames = []string{
 	"gpt-2", "smollm", "llama-bpe", "smaug-bpe", "qwen2", "stablelm2", "tekken", "gpt-4o", "default", "deepseek-llm", "deepseek-coder",
 	"qwen35",
 }
+
+// familyPre has the names that llama.cpp's converter writes for a family in place of one in
+// ggufPreNames. Such a name is used if the tokenizer has its steps.
+var familyPre = map[string]string{"granite": "dbrx", "granitemoehybrid": "dbrx", "phi3": "dbrx", "muse_glimmer": "llama4"}
+
+func isStage(step string, s stage) bool { return s.name == step && !s.space }
 
 // stages returns the steps of the pre-tokenizer.
 func (p ggufPreTokenizer) stages() stages {

@@ -60,6 +60,7 @@ type Vocabulary struct {
 	ChatTemplates map[string]string // additional named templates, such as tool_use; nil: none
 
 	beyond error // see CheckGGUF
+	phi3   bool  // see phi3Name
 }
 
 // CheckGGUF returns an error if GGUF cannot express how the tokenizer encodes text. It then can
@@ -131,7 +132,7 @@ func (v *Vocabulary) Tokenizer() (*Tokenizer, error) {
 		s.tokens[id] = t.Text
 		s.vocab[t.Text] = int32(id)
 		if t.Type.matched() {
-			s.added = append(s.added, addedSpec{text: t.Text, addedToken: addedToken{id: int32(id)}})
+			s.added = append(s.added, addedSpec{text: t.Text, addedToken: addedToken{id: int32(id), rstrip: v.stripsAfter(t)}})
 		}
 	}
 	if v.Kind != BPE {

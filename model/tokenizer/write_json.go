@@ -115,7 +115,7 @@ func (v *Vocabulary) addedJSON() []object {
 	for id, t := range v.Tokens {
 		if t.Type.matched() && t.Text != "" {
 			list = append(list, object{
-				"id": id, "content": t.Text, "single_word": false, "lstrip": false, "rstrip": false, "normalized": false,
+				"id": id, "content": t.Text, "single_word": false, "lstrip": false, "rstrip": v.stripsAfter(t), "normalized": false,
 				"special": t.Type != TokenUserDefined,
 			})
 		}
