@@ -25,7 +25,8 @@ import (
 // call without a client waits for it.
 //
 // If an error occurs after the work has begun, the result still has the run's ID and Folder, and
-// the files that were written so far. See [ErrUsage] and [ErrModelNotFound] for the kinds of errors.
+// the files that were written so far. A canceled call without a client first takes up to 20 seconds
+// to write the best models so far. See [ErrUsage] and [ErrModelNotFound] for the kinds of errors.
 func Compress(ctx context.Context, job Job, o Options) (_ Result, err error) {
 	defer classify(&err, job.fieldNames())
 	progress := &overallProgress{report: o.Progress, quick: job.Quick}

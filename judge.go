@@ -7,8 +7,8 @@ import (
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/check"
 	"github.com/paretopress/paretopress/evalworker/score"
-	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -95,7 +95,7 @@ func Check(ctx context.Context, c Checking, o Options) (_ []CheckResult, err err
 	case c.MaxTokens < 0 || c.MaxKL < 0:
 		return nil, fault.Usage("MaxTokens is %d and MaxKL %v; neither may be negative", c.MaxTokens, c.MaxKL)
 	}
-	report, err := rs.CheckFiles(ctx, c.Files, resolve.CheckOptions{Teacher: c.Original, Prompts: c.Prompts, MaxTokens: c.MaxTokens, MaxKL: c.MaxKL, Context: resolve.LongContext})
+	report, err := rs.Checker().CheckFiles(ctx, c.Files, filecheck.Options{Teacher: c.Original, Prompts: c.Prompts, MaxTokens: c.MaxTokens, MaxKL: c.MaxKL, Context: filecheck.LongContext})
 	if err != nil {
 		return nil, err
 	}

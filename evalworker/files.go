@@ -16,6 +16,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/writer"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -139,12 +140,16 @@ func (w *Workbench) WriteFiles(ctx context.Context, in payload.WriteFilesInput, 
 	return out, nil
 }
 
-// CheckFiles times the files of a finished run and checks their answers, by [Options.Check].
+// CheckFiles times the files of a finished run and checks their answers. See [Options] for
+// the fields Check and Llama.
 func (w *Workbench) CheckFiles(ctx context.Context, in payload.CheckFilesInput, report Reporter) (payload.Checked, error) {
-	if w.host.Options.Check == nil {
-		return payload.Checked{}, nil
+	switch o := w.host.Options; {
+	case o.Check != nil:
+		return o.Check(ctx, in, report)
+	case o.Llama != nil:
+		return filecheck.Run(ctx, o, in, report)
 	}
-	return w.host.Options.Check(ctx, in, report)
+	return payload.Checked{}, nil
 }
 
 // TrialOf returns how a file of a run, given by its name there, did in llama.cpp when it was

@@ -97,7 +97,7 @@ func TestOverflowBeforePrices(t *testing.T) {
 	huge := modeltest.FolderWithHugeInputs(t)
 	whole, crashed := runtest.NewFolder(t, huge, hugeJob), runtest.NewFolder(t, huge, hugeJob)
 	runtest.Run(t, whole, Options{})
-	_, err := (&local{bench: newBench(t), folder: crashed}).prepare(t.Context())
+	err := (&local{bench: newBench(t), folder: crashed}).prepare(t.Context())
 	require.NoError(t, err)
 	for _, name := range []string{jobdir.Costs, jobdir.First} {
 		require.NoError(t, os.Remove(filepath.Join(crashed, name)))

@@ -28,7 +28,7 @@ func TestPick(t *testing.T) {
 			folder := runtest.NewFolder(t, model, func(j *jobs.Run) { j.Method = jobs.MethodGuided; c.change(j) })
 			l := &local{bench: NewWorkbench(Options{}), folder: folder}
 			defer func() { _ = l.bench.Close() }()
-			if _, err := l.prepare(t.Context()); err != nil {
+			if err := l.prepare(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			first, err := l.bench.Pick(context.Background(), payload.PickInput{Folder: folder}, runtest.Quiet)

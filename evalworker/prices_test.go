@@ -24,7 +24,7 @@ func TestLevelsOnDemand(t *testing.T) {
 	}
 	l := &local{bench: NewWorkbench(Options{}), folder: runtest.NewFolder(t, ref, job("bpw=4"))}
 	defer func() { _ = l.bench.Close() }()
-	if _, err := l.prepare(t.Context()); err != nil {
+	if err := l.prepare(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	r, err := rundir.OpenSearch(l.folder)

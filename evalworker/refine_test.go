@@ -160,7 +160,7 @@ func TestRefiningIsPlanned(t *testing.T) {
 	folder := runtest.NewFolder(t, modeltest.Folder(t), refined)
 	w := NewWorkbench(Options{})
 	defer func() { _ = w.Close() }()
-	_, err := (&local{bench: w, folder: folder}).prepare(t.Context())
+	err := (&local{bench: w, folder: folder}).prepare(t.Context())
 	require.NoError(t, err)
 	plan := func(judged int, after float64, left time.Duration) payload.PlanRefiningResult {
 		in := payload.PlanRefiningInput{Folder: folder, Left: left, Judged: judged}

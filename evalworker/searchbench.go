@@ -1,7 +1,9 @@
 package evalworker
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -173,23 +175,33 @@ func benchSearch(ctx context.Context, folder string, marks []int64, heldOut int,
 // searchTo searches up to the last of some numbers of tokens. It returns the first step and the last
 // one within each number, none twice, with their tokens, times and generations.
 func (l *local) searchTo(ctx context.Context, marks []int64) (steps []int, points []SearchPoint, err error) {
-	at, err := l.prepare(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	began := time.Now()
-	_, err = l.search(ctx, at, marks[len(marks)-1], func(step int, adv payload.AdvanceResult) error {
-		if step < 0 && !adv.Done {
-			return nil
+	var began time.Time
+	errSearched := errors.New("the search is over")
+	run := payload.RunInput{Budget: marks[len(marks)-1]}
+	_, err = l.run(ctx, run, func(ctx context.Context, activity string, in any) (any, error) {
+		if activity == workflows.ActivityFinalists {
+			return nil, errSearched
+		}
+		ask, advances := in.(payload.AdvanceInput)
+		if !advances {
+			return l.doWithoutFiles(ctx, activity, in)
+		}
+		began = cmp.Or(began, time.Now())
+		adv, err := l.bench.Advance(ctx, ask, l.reporter(activity))
+		if err != nil || ask.Step < 0 && !adv.Done {
+			return adv, err
 		}
 		// The step before stays only if it is the first, or the last within a mark.
 		if n := len(points) - 1; n > 0 && !slices.ContainsFunc(marks, func(m int64) bool { return points[n].Tokens <= m && m < adv.Tokens }) {
 			steps, points = steps[:n], points[:n]
 		}
-		steps, points = append(steps, step), append(points, SearchPoint{Tokens: adv.Tokens, Seconds: time.Since(began).Seconds(), Generation: adv.Generation})
-		return nil
+		steps, points = append(steps, ask.Step), append(points, SearchPoint{Tokens: adv.Tokens, Seconds: time.Since(began).Seconds(), Generation: adv.Generation})
+		return adv, nil
 	})
-	return steps, points, err
+	if !errors.Is(err, errSearched) {
+		return nil, nil, err
+	}
+	return steps, points, nil
 }
 
 // addBaselines adds to an ask, whose last trial is the answer after a step, the baselines of that

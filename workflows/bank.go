@@ -9,6 +9,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/paretopress/paretopress/internal/flow"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -17,10 +18,10 @@ import (
 func BuildBank(ctx workflow.Context, in payload.BankInput) (payload.BankResult, error) {
 	var sum payload.BankResult
 	done := 0
-	status := func() (payload.Status, error) {
-		return payload.Status{Folder: in.Folder, Phase: payload.PhaseBank, BankID: BankWorkflowID(in.BankID), BankDone: done, BankRanges: len(in.Ranges)}, nil
+	status := func() payload.Status {
+		return payload.Status{Folder: in.Folder, Phase: payload.PhaseBank, BankID: BankWorkflowID(in.BankID), BankDone: done, BankRanges: len(in.Ranges)}
 	}
-	if err := workflow.SetQueryHandler(ctx, QueryStatus, status); err != nil {
+	if err := serve(ctx, status, nil); err != nil {
 		return sum, err
 	}
 	err := eachRange(turn(ctx, turnPrepare), in.Ranges, func(ctx workflow.Context, i int, r [2]int) error {
@@ -52,12 +53,12 @@ func build(ctx workflow.Context, t payload.Tuning, what string, ranges [][2]int,
 // eachRange calls f for all ranges at the same time and waits until all calls have returned. After
 // an error it cancels the others, which would only delay it.
 func eachRange(ctx workflow.Context, ranges [][2]int, f func(ctx workflow.Context, i int, r [2]int) error) error {
-	flight, cancel := workflow.WithCancel(ctx)
+	flight, cancel := flow.WithCancel(ctx)
 	defer cancel()
 	var failed error
 	left := len(ranges)
 	for i, r := range ranges {
-		workflow.Go(flight, func(ctx workflow.Context) {
+		flow.Go(flight, func(ctx workflow.Context) {
 			if err := f(ctx, i, r); err != nil && failed == nil {
 				failed = err
 				cancel()
@@ -88,7 +89,12 @@ func childOptions(id, summary, model, phase string, attributes bool) workflow.Ch
 // child runs a child workflow to its end. While another workflow of the same id runs (another run
 // builds the same bank, or a cancelled search has not ended yet), it waits for that one to end and
 // then runs its own, which finds most of the work done. started is called once the child runs.
-func child(ctx workflow.Context, o workflow.ChildWorkflowOptions, name string, in, out any, started func(workflow.ChildWorkflowFuture)) error {
+// Without a server, child calls the workflow's function f.
+func child[I, O any](ctx workflow.Context, o workflow.ChildWorkflowOptions, name string,
+	f func(workflow.Context, I) (O, error), in I, started func(workflow.ChildWorkflowFuture)) (out O, _ error) {
+	if flow.Local(ctx) != nil {
+		return f(ctx, in)
+	}
 	ctx = workflow.WithChildOptions(ctx, o)
 	for wait := 2 * time.Second; ; wait = min(wait*3/2, time.Minute) {
 		future := workflow.ExecuteChildWorkflow(ctx, name, in)
@@ -97,13 +103,14 @@ func child(ctx workflow.Context, o workflow.ChildWorkflowOptions, name string, i
 			if started != nil {
 				started(future)
 			}
-			return future.Get(ctx, out)
+			err = future.Get(ctx, &out)
+			return out, err
 		}
 		if !temporal.IsWorkflowExecutionAlreadyStartedError(err) {
-			return err
+			return out, err
 		}
-		if err := workflow.Sleep(ctx, wait); err != nil {
-			return err
+		if err := flow.Sleep(ctx, wait); err != nil {
+			return out, err
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/paretopress/paretopress/internal/flow"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -69,17 +70,17 @@ func (b *batches) interrupted() bool { return b.paused() || b.stopped() }
 
 // waitResumed blocks while the run is paused and not stopped.
 func (b *batches) waitResumed(ctx workflow.Context) error {
-	return workflow.Await(ctx, func() bool { return !b.paused() || b.stopped() })
+	return flow.Await(ctx, func() bool { return !b.paused() || b.stopped() })
 }
 
 // round sends the batches todo, waits until all are scored, one fails for good, or the user
 // interrupts, and returns the batches to be sent again.
 func (b *batches) round(ctx workflow.Context, ask, label string, ranges [][2]int, todo []int, sum *payload.EvaluateResult) (again []int, err error) {
-	flight, cancel := workflow.WithCancel(ctx)
+	flight, cancel := flow.WithCancel(ctx)
 	defer cancel()
 	left := len(todo)
 	for _, i := range todo {
-		workflow.Go(flight, func(ctx workflow.Context) {
+		flow.Go(flight, func(ctx workflow.Context) {
 			summary := fmt.Sprintf("%s batch %d/%d", label, i+1, len(ranges))
 			res, e := b.evaluate(ctx, ask, summary, ranges[i][0], ranges[i][1])
 			switch {
@@ -96,7 +97,7 @@ func (b *batches) round(ctx workflow.Context, ask, label string, ranges [][2]int
 		})
 	}
 	// The error of a cancelled ctx is handled below, once the batches in flight have ended.
-	_ = workflow.Await(ctx, func() bool { return left == 0 || err != nil || b.interrupted() })
+	_ = flow.Await(ctx, func() bool { return left == 0 || err != nil || b.interrupted() })
 	cancel()
 	awaitEnd(ctx, func() bool { return left == 0 })
 	return again, cmp.Or(ctx.Err(), err)
@@ -123,11 +124,11 @@ func (b *batches) evaluate(ctx workflow.Context, ask, summary string, from, to i
 	case err == nil || ctx.Err() != nil || temporal.IsCanceledError(err) || !blamesCandidates(err):
 		return out, err
 	case to-from == 1:
-		workflow.GetLogger(ctx).Warn("candidate recorded as failed", "ask", ask, "candidate", from, "error", err)
+		flow.Warn(ctx, fmt.Sprintf("candidate %d of %s is recorded as failed", from, ask), err)
 		in.MarkFailed = true
 		return do[payload.EvaluateResult](ctx, b.tuning, ActivityEvaluate, summary+" (mark failed)", in)
 	}
-	workflow.GetLogger(ctx).Warn("batch halved", "ask", ask, "from", from, "to", to, "error", err)
+	flow.Warn(ctx, fmt.Sprintf("the batch [%d,%d) of %s is halved", from, to, ask), err)
 	mid := from + (to-from)/2
 	out, err = b.evaluate(ctx, ask, summary, from, mid)
 	if err != nil {
@@ -152,7 +153,7 @@ func (b *batches) soonest(ctx workflow.Context, summary string, attempts int, in
 	if in.Shared == "" {
 		return attempt[payload.EvaluateResult](ctx, b.tuning, ActivityEvaluate, summary, attempts, in)
 	}
-	both, cancel := workflow.WithCancel(ctx)
+	both, cancel := flow.WithCancel(ctx)
 	defer cancel() // the slower one, which nobody waits for
 	running, won := 0, false
 	try := func(ctx workflow.Context, summary string) {
@@ -168,12 +169,12 @@ func (b *batches) soonest(ctx workflow.Context, summary string, attempts int, in
 		}
 	}
 	ended := func() bool { return won || running == 0 }
-	workflow.Go(both, func(ctx workflow.Context) { try(ctx, summary) })
-	workflow.Go(both, func(ctx workflow.Context) {
-		if workflow.Await(ctx, func() bool { return ended() || 4*b.done >= 3*b.total }) != nil || ended() {
+	flow.Go(both, func(ctx workflow.Context) { try(ctx, summary) })
+	flow.Go(both, func(ctx workflow.Context) {
+		if flow.Await(ctx, func() bool { return ended() || 4*b.done >= 3*b.total }) != nil || ended() {
 			return
 		}
-		if workflow.Sleep(ctx, max(leastPatience, patienceFactor*b.longest)) == nil && !ended() {
+		if flow.Sleep(ctx, max(leastPatience, patienceFactor*b.longest)) == nil && !ended() {
 			try(ctx, summary+" (again, its worker is slow)")
 		}
 	})

@@ -3,10 +3,12 @@ package workflows
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/paretopress/paretopress/internal/flow"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -22,25 +24,27 @@ func Compress(ctx workflow.Context, in payload.RunInput) (payload.RunResult, err
 	p := new(pipeline)
 	p.take(in)
 	ctx = withAside(ctx, &p.status.Aside)
-	if err := p.handle(ctx); err != nil {
+	if err := serve(ctx, p.current, p); err != nil {
 		return payload.RunResult{}, err
+	}
+	if flow.Local(ctx) == nil {
+		flow.Go(ctx, p.listen)
+		flow.Go(ctx, p.forward)
 	}
 	if in.Job != "" {
 		if err := p.intake(ctx); err != nil {
 			return payload.RunResult{}, err
 		}
 	}
-	res, err := p.run(ctx)
+	err := p.run(ctx)
 	if err != nil {
 		p.salvage(ctx)
 	}
-	if res.Checked = p.status.Checked; p.control.Budget != p.in.Budget {
-		res.Budget = p.control.Budget
+	p.result.Folder, p.result.Checked = p.in.Folder, p.status.Checked
+	if p.control.Budget != p.in.Budget {
+		p.result.Budget = p.control.Budget
 	}
-	if ctx.Err() != nil {
-		return res, ctx.Err()
-	}
-	return res, err
+	return p.result, cmp.Or(ctx.Err(), err)
 }
 
 // pipeline is a run in progress.
@@ -52,6 +56,10 @@ type pipeline struct {
 	child   workflow.ChildWorkflowFuture // the running search or training; nil: none
 	sent    int                          // Control.Seq last sent to child
 	enough  bool                         // stopped while the finalists are scored
+
+	began    time.Time     // when the search began; the time limit counts from here
+	searched payload.State // how the search and the refinement have ended
+	result   payload.RunResult
 }
 
 // take sets the input of a run that has not done anything yet.
@@ -70,7 +78,7 @@ func (p *pipeline) take(in payload.RunInput) {
 func (p *pipeline) intake(ctx workflow.Context) error {
 	info := workflow.GetInfo(ctx)
 	p.in.Tuning.Key = KeyOf(info.TaskQueueName)
-	if team := p.in.Tuning.Team; team != "" && workflow.GetVersion(ctx, "a refused job has its team", workflow.DefaultVersion, 1) == 1 {
+	if team := p.in.Tuning.Team; team != "" && flow.HasChange(ctx, "a refused job has its team") {
 		if err := workflow.UpsertMemo(ctx, map[string]any{"team": team}); err != nil {
 			return err
 		}
@@ -87,77 +95,67 @@ func (p *pipeline) intake(ctx workflow.Context) error {
 	return workflow.UpsertTypedSearchAttributes(ctx, firstAttributes(in.Model, in.Tuning.Team)...)
 }
 
-// run goes through the phases.
-func (p *pipeline) run(ctx workflow.Context) (payload.RunResult, error) {
-	if err := p.enter(ctx, payload.PhasePrepare); err != nil {
-		return payload.RunResult{}, err
-	}
-	var prepared payload.PrepareResult
-	err := p.holding(ctx, func(ctx workflow.Context) (err error) {
-		prepared, err = do[payload.PrepareResult](turn(ctx, turnPrepare), p.in.Tuning, ActivityPrepare, "model, text and space", payload.PrepareInput{Folder: p.in.Folder})
-		return err
-	})
-	if err != nil {
-		return payload.RunResult{}, err
-	}
-	p.status.Prepared = &prepared
-	for _, part := range []func(workflow.Context) error{p.bank, p.costs, p.pick} {
-		if err := p.holding(ctx, part); err != nil {
-			return payload.RunResult{}, err
+// run is the order of a run's steps, on Temporal and in the calling process alike.
+func (p *pipeline) run(ctx workflow.Context) error {
+	p.enter(ctx, payload.PhasePrepare)
+	for _, step := range []func(workflow.Context) error{p.prepare, p.bank, p.costs, p.pick} {
+		if err := p.holding(ctx, step); err != nil {
+			return err
 		}
 	}
 	if p.in.Quick && p.status.Pick != nil {
 		return p.first(ctx)
 	}
-	if err := p.early(ctx); err != nil {
-		return payload.RunResult{}, err
-	}
-	began, end := workflow.Now(ctx), p.refresh(ctx)
-	st, err := p.searchAll(ctx)
-	if end(); err != nil {
-		return payload.RunResult{}, err
-	}
-	if st.Steps > 0 { // which may have found better ones
-		p.status.Phase = payload.PhaseWrite
-		if err := p.early(ctx); err != nil {
-			return payload.RunResult{}, err
+	for _, step := range []func(workflow.Context) error{p.early, p.search, p.refine, p.finalists, p.heal, p.report} {
+		if err := step(ctx); err != nil {
+			return err
 		}
 	}
-	if p.in.Refine && !p.control.Stop {
-		ended, err := p.refine(ctx, began)
-		if err != nil {
-			return payload.RunResult{}, err
-		}
-		st.Ended, st.Control = cmp.Or(ended, st.Ended), p.control
+	return p.finish(ctx, false)
+}
+
+// prepare reads the model and the text, and finds out what the bank lacks.
+func (p *pipeline) prepare(ctx workflow.Context) error {
+	in := payload.PrepareInput{Folder: p.in.Folder}
+	prepared, err := do[payload.PrepareResult](turn(ctx, turnPrepare), p.in.Tuning, ActivityPrepare, "model, text and space", in)
+	if err == nil {
+		p.status.Prepared = &prepared
 	}
-	if err := p.finalists(ctx, st.Step); err != nil {
-		return payload.RunResult{}, err
+	return err
+}
+
+// search searches, and keeps the files up to date with the best models that it finds.
+func (p *pipeline) search(ctx workflow.Context) (err error) {
+	p.began = flow.Now(ctx)
+	endRefresh := p.refresh(ctx)
+	p.searched, err = p.searchAll(ctx)
+	endRefresh()
+	if err != nil || p.searched.Steps == 0 {
+		return err
 	}
-	if p.in.Heal != "" && !p.control.Stop {
-		if err := p.heal(ctx, st.Step); err != nil {
-			return payload.RunResult{}, err
-		}
-	}
-	if err := p.enter(ctx, payload.PhaseReport); err != nil {
-		return payload.RunResult{}, err
-	}
-	report, err := do[payload.ReportResult](turn(ctx, turnFile), p.in.Tuning, ActivityReport, "front.json", payload.ReportInput{Folder: p.in.Folder, Step: st.Step, Ended: st.Ended, Stopped: p.enough})
+	p.status.Phase = payload.PhaseWrite
+	return p.early(ctx)
+}
+
+// report derives the final front and writes its files.
+func (p *pipeline) report(ctx workflow.Context) error {
+	p.enter(ctx, payload.PhaseReport)
+	st := p.searched
+	in := payload.ReportInput{Folder: p.in.Folder, Step: st.Step, Ended: st.Ended, Stopped: p.enough}
+	report, err := do[payload.ReportResult](turn(ctx, turnFile), p.in.Tuning, ActivityReport, "front.json", in)
 	if err != nil {
-		return payload.RunResult{}, err
+		return err
 	}
 	p.status.Report = &report
-	if err := p.write(ctx, p.in.Tuning.WithDefaults().Attempts); err != nil {
-		return payload.RunResult{}, err
-	}
-	err = p.finish(ctx, false)
-	return payload.RunResult{Folder: p.in.Folder, Steps: st.Step + 1, Tokens: st.Tokens, Stopped: st.Control.Stop || p.enough, Report: report}, err
+	p.result = payload.RunResult{Steps: st.Step + 1, Tokens: st.Tokens, Stopped: st.Control.Stop || p.enough, Report: report}
+	return p.write(ctx, p.in.Tuning.WithDefaults().Attempts)
 }
 
 // enter begins a phase and publishes it.
-func (p *pipeline) enter(ctx workflow.Context, phase string) error {
+func (p *pipeline) enter(ctx workflow.Context, phase string) {
 	p.status.Phase = phase
 	p.show(ctx)
-	return upsert(ctx, p.in.Attributes, phase, p.status.Search)
+	upsert(ctx, p.in.Attributes, phase, p.status.Search)
 }
 
 // show updates the status and the page in the UI.
@@ -177,13 +175,11 @@ func (p *pipeline) bank(ctx workflow.Context) error {
 		p.status.BankID += "/" + p.in.ID
 	}
 	p.status.BankRanges = len(prepared.Ranges)
-	if err := p.enter(ctx, payload.PhaseBank); err != nil {
-		return err
-	}
+	p.enter(ctx, payload.PhaseBank)
 	o := childOptions(p.status.BankID, "bank for "+prepared.Model, p.in.Model, payload.PhaseBank, p.in.Attributes)
 	in := payload.BankInput{Folder: p.in.Folder, BankID: prepared.BankID, Ranges: prepared.Ranges, Shared: prepared.Shared, Tuning: p.in.Tuning}
-	var res payload.BankResult
-	if err := child(ctx, o, WorkflowBuildBank, in, &res, nil); err != nil {
+	res, err := child(ctx, o, WorkflowBuildBank, BuildBank, in, nil)
+	if err != nil {
 		return err
 	}
 	p.status.Bank, p.status.BankDone = &res, len(prepared.Ranges)
@@ -201,13 +197,10 @@ func (p *pipeline) searchAll(ctx workflow.Context) (payload.State, error) {
 	for {
 		st.Control, st.Time = p.control, run.Time
 		p.status.Search = &st
-		if err := p.enter(ctx, payload.PhaseSearch); err != nil {
-			return st, err
-		}
+		p.enter(ctx, payload.PhaseSearch)
 		o := childOptions(SearchID(p.in.ID), "", p.in.Model, payload.PhaseSearch, p.in.Attributes)
 		p.sent = st.Control.Seq
-		var res payload.SearchResult
-		err := child(ctx, o, WorkflowSearch, payload.SearchInput{Run: run, State: st}, &res, func(f workflow.ChildWorkflowFuture) { p.child = f })
+		res, err := child(ctx, o, WorkflowSearch, Search, payload.SearchInput{Run: run, State: st}, func(f workflow.ChildWorkflowFuture) { p.child = f })
 		p.child = nil
 		if err != nil {
 			return st, err
@@ -222,12 +215,10 @@ func (p *pipeline) searchAll(ctx workflow.Context) (payload.State, error) {
 
 // finalists scores the front, the dense model and the baselines on held-out windows, one group
 // after another, so that the answers do not wait for the levels of baselines.
-func (p *pipeline) finalists(ctx workflow.Context, step int) error {
-	if err := p.enter(ctx, payload.PhaseFinalists); err != nil {
-		return err
-	}
-	in := payload.FinalistsInput{Folder: p.in.Folder, Step: step, Groups: true}
-	fin, err := do[payload.FinalistsResult](ctx, p.in.Tuning, ActivityFinalists, fmt.Sprintf("front of steps 0-%d and its baselines", step), in)
+func (p *pipeline) finalists(ctx workflow.Context) error {
+	p.enter(ctx, payload.PhaseFinalists)
+	in := payload.FinalistsInput{Folder: p.in.Folder, Step: p.searched.Step, Groups: true}
+	fin, err := do[payload.FinalistsResult](ctx, p.in.Tuning, ActivityFinalists, fmt.Sprintf("front of steps 0-%d and its baselines", in.Step), in)
 	if err != nil {
 		return err
 	}
@@ -237,8 +228,9 @@ func (p *pipeline) finalists(ctx workflow.Context, step int) error {
 	for i, g := range groups {
 		p.status.Group = i
 		p.batches.done, p.batches.total = 0, 0 // or the last group's would make this one look done
-		if i == 1 && !p.enough {
-			if err := p.answered(ctx); err != nil {
+		if i == 1 && !p.enough {               // The results are reported while the baselines are still measured.
+			p.interim(ctx, "front.json with the results measured")
+			if err := ctx.Err(); err != nil {
 				return err
 			}
 		}
@@ -252,25 +244,21 @@ func (p *pipeline) finalists(ctx workflow.Context, step int) error {
 	return nil
 }
 
-// answered reports what the answers are worth while baselines are still built and measured. Its own
-// failure is only logged, since the run reports again at its end.
-func (p *pipeline) answered(ctx workflow.Context) error {
+// interim derives the front from the scores so far. Its failure is only a warning: the scores stay
+// in the run directory, and the run either reports again or has a more important error.
+func (p *pipeline) interim(ctx workflow.Context, summary string) payload.ReportResult {
 	in := payload.ReportInput{Folder: p.in.Folder, Step: -1, Partial: true}
-	report, err := attempt[payload.ReportResult](turn(ctx, turnFile), p.in.Tuning, ActivityReport, "front.json with the results measured", 2, in)
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case err != nil:
-		workflow.GetLogger(ctx).Warn("could not write the early report", "error", err)
-		return nil
+	report, err := attempt[payload.ReportResult](turn(ctx, turnFile), p.in.Tuning, ActivityReport, summary, 2, in)
+	if err == nil {
+		p.status.Report = &report
+		p.show(ctx)
+	} else if ctx.Err() == nil {
+		flow.Warn(ctx, "could not write the report of the unfinished run", err)
 	}
-	p.status.Report = &report
-	p.show(ctx)
-	return nil
+	return report
 }
 
-// salvage derives the front from the scores of a run that was cancelled or failed. Its own failure
-// is only logged: the scores stay in the folder, and the user needs the error that ended the run.
+// salvage derives the front from the scores of a run that was cancelled or failed.
 func (p *pipeline) salvage(ctx workflow.Context) {
 	switch p.status.Phase {
 	case payload.PhasePrepare, payload.PhaseBank:
@@ -278,14 +266,7 @@ func (p *pipeline) salvage(ctx workflow.Context) {
 	case payload.PhaseCheck:
 		return // the front is complete
 	}
-	patient, release := workflow.NewDisconnectedContext(ctx)
+	patient, release := flow.NewDisconnectedContext(ctx)
 	defer release()
-	in := payload.ReportInput{Folder: p.in.Folder, Step: -1, Partial: true}
-	report, err := attempt[payload.ReportResult](turn(patient, turnFile), p.in.Tuning, ActivityReport, "front.json of the candidates scored so far", 2, in)
-	if err != nil {
-		workflow.GetLogger(ctx).Warn("could not write the report of the unfinished run", "error", err)
-		return
-	}
-	p.status.Report = &report
-	p.show(patient)
+	p.result.Report = p.interim(patient, "front.json of the candidates scored so far")
 }

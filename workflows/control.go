@@ -1,51 +1,84 @@
 package workflows
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/paretopress/paretopress/internal/flow"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
-// handle sets up the queries and updates of a run and listens to its search.
-func (p *pipeline) handle(ctx workflow.Context) error {
-	if err := workflow.SetQueryHandler(ctx, QueryStatus, func() (payload.Status, error) { return p.current(), nil }); err != nil {
+// controlled is a job that users can pause, resume, stop and extend: a run or a training.
+type controlled interface {
+	// refusal returns why the job does not accept an update now, or nil. tokens is for UpdateExtend.
+	refusal(update string, tokens int64) error
+	// change applies an update and returns the new control.
+	change(ctx workflow.Context, update string, tokens int64) payload.Control
+}
+
+// serve answers the queries of a workflow, and its updates unless job is nil.
+func serve(ctx workflow.Context, status func() payload.Status, job controlled) error {
+	if flow.Local(ctx) != nil {
+		return nil
+	}
+	err := cmp.Or(
+		workflow.SetQueryHandler(ctx, QueryStatus, func() (payload.Status, error) { return status(), nil }),
+		workflow.SetQueryHandler(ctx, QueryFront, func() ([]payload.FrontRow, error) { return status().Front(), nil }))
+	if err != nil || job == nil {
 		return err
 	}
-	if err := workflow.SetQueryHandler(ctx, QueryFront, func() ([]payload.FrontRow, error) { return p.status.Front(), nil }); err != nil {
-		return err
-	}
-	plain := []struct {
-		name, what string
-		check      func() error
-		apply      func()
-	}{
-		{UpdatePause, "pause the run and free its workers", p.mayPause, func() { p.control.Paused = true }},
-		{UpdateResume, "continue after a pause", p.mayResume, func() { p.control.Paused = false }},
-		{UpdateStop, "finish now with the results so far", p.mayStop, func() {
-			p.control.Stop, p.control.Paused = true, false
-			p.enough = p.status.Phase == payload.PhaseFinalists
-		}},
-	}
-	for _, u := range plain {
-		err := workflow.SetUpdateHandlerWithOptions(ctx, u.name, func(ctx workflow.Context) (payload.Control, error) {
-			return p.change(ctx, u.apply), nil
-		}, workflow.UpdateHandlerOptions{Description: u.what, Validator: u.check})
-		if err != nil {
+	for _, u := range []struct{ name, description string }{
+		{UpdatePause, "pause the job and free its workers"},
+		{UpdateResume, "continue after a pause"},
+		{UpdateStop, "finish now with the results so far"},
+	} {
+		handler := func(ctx workflow.Context) (payload.Control, error) { return job.change(ctx, u.name, 0), nil }
+		o := workflow.UpdateHandlerOptions{Description: u.description, Validator: func() error { return job.refusal(u.name, 0) }}
+		if err := workflow.SetUpdateHandlerWithOptions(ctx, u.name, handler, o); err != nil {
 			return err
 		}
 	}
-	err := workflow.SetUpdateHandlerWithOptions(ctx, UpdateExtend, func(ctx workflow.Context, in payload.ExtendInput) (payload.Control, error) {
-		return p.change(ctx, func() { p.control.Budget += in.Tokens }), nil
-	}, workflow.UpdateHandlerOptions{Description: "add tokens to the budget", Validator: p.mayExtend})
-	if err != nil {
-		return err
+	extend := func(ctx workflow.Context, in payload.ExtendInput) (payload.Control, error) {
+		return job.change(ctx, UpdateExtend, in.Tokens), nil
 	}
-	workflow.Go(ctx, p.listen)
-	workflow.Go(ctx, p.forward)
+	return workflow.SetUpdateHandlerWithOptions(ctx, UpdateExtend, extend, workflow.UpdateHandlerOptions{
+		Description: "add tokens to the budget of a run",
+		Validator:   func(in payload.ExtendInput) error { return job.refusal(UpdateExtend, in.Tokens) },
+	})
+}
+
+// apply applies an update to a control.
+func apply(c *payload.Control, update string, tokens int64) {
+	c.Seq++
+	switch update {
+	case UpdatePause, UpdateResume:
+		c.Paused = update == UpdatePause
+	case UpdateStop:
+		c.Stop, c.Paused = true, false
+	case UpdateExtend:
+		c.Budget += tokens
+	}
+}
+
+// commonRefusal holds the reasons to refuse an update that runs and trainings share.
+func commonRefusal(update, kind string, s payload.Status) error {
+	switch {
+	case update == UpdateResume && s.Paused:
+		return nil
+	case update == UpdateResume:
+		return errors.New("not paused")
+	case update == UpdatePause && s.Paused:
+		return errors.New("already paused")
+	case slices.Contains([]string{payload.PhaseReport, payload.PhaseCheck, payload.PhaseFinish, payload.PhaseDone}, s.Phase):
+		return fmt.Errorf("cannot %s: the %s is finishing", update, kind)
+	case s.Stopping:
+		return fmt.Errorf("cannot %s: the %s is stopping", update, kind)
+	}
 	return nil
 }
 
@@ -56,60 +89,31 @@ func (p *pipeline) current() payload.Status {
 	return s
 }
 
-// change applies a change to the control and publishes it.
-func (p *pipeline) change(ctx workflow.Context, apply func()) payload.Control {
-	apply()
-	p.control.Seq++
+func (p *pipeline) change(ctx workflow.Context, update string, tokens int64) payload.Control {
+	apply(&p.control, update, tokens)
+	if update == UpdateStop {
+		p.enough = p.status.Phase == payload.PhaseFinalists
+	}
 	p.show(ctx)
 	return p.control
 }
 
-// over returns an error if the run is past its search and can no longer change.
-func (p *pipeline) over(what string) error {
+func (p *pipeline) refusal(update string, tokens int64) error {
+	in := func(phases ...string) bool { return slices.Contains(phases, p.status.Phase) }
 	switch {
-	case p.status.Phase == payload.PhaseReport || p.status.Phase == payload.PhaseCheck || p.status.Phase == payload.PhaseDone:
-		return fmt.Errorf("cannot %s: the run is finishing", what)
-	case p.control.Stop:
-		return fmt.Errorf("cannot %s: the run is stopping", what)
-	}
-	return nil
-}
-
-func (p *pipeline) mayPause() error {
-	if p.control.Paused {
-		return errors.New("already paused")
-	}
-	return p.over("pause")
-}
-
-func (p *pipeline) mayResume() error {
-	if !p.control.Paused {
-		return errors.New("not paused")
-	}
-	return nil
-}
-
-func (p *pipeline) mayStop() error {
-	if p.status.Phase == payload.PhasePrepare || p.status.Phase == payload.PhaseBank {
+	case update == UpdateStop && in(payload.PhasePrepare, payload.PhaseBank):
 		return fmt.Errorf("cannot stop in phase %s: there is no front yet; cancel the run instead", p.status.Phase)
-	}
-	if p.status.Phase == payload.PhaseFinalists && !p.enough { // even if the search was stopped before
+	case update == UpdateStop && in(payload.PhaseFinalists) && !p.enough: // even if the search was stopped before
 		return nil
-	}
-	return p.over("stop")
-}
-
-func (p *pipeline) mayExtend(in payload.ExtendInput) error {
-	if in.Tokens <= 0 {
-		return fmt.Errorf("cannot extend by %d tokens: want at least 1", in.Tokens)
-	}
-	if in.Tokens > math.MaxInt64-p.control.Budget {
-		return fmt.Errorf("cannot extend by %d tokens: the budget would overflow", in.Tokens)
-	}
-	if p.status.Phase == payload.PhaseFinalists || p.status.Phase == payload.PhaseHeal || p.status.Phase == payload.PhaseRefine || p.status.Refinings != nil {
+	case update != UpdateExtend:
+	case tokens <= 0:
+		return fmt.Errorf("cannot extend by %d tokens: want at least 1", tokens)
+	case tokens > math.MaxInt64-p.control.Budget:
+		return fmt.Errorf("cannot extend by %d tokens: the budget would overflow", tokens)
+	case in(payload.PhaseFinalists, payload.PhaseHeal, payload.PhaseRefine) || p.status.Refinings != nil:
 		return errors.New("cannot extend: the search is over; run again with --resume and a larger --budget")
 	}
-	return p.over("extend")
+	return commonRefusal(update, "run", p.status)
 }
 
 // listen receives the states that the search reports.
@@ -123,9 +127,7 @@ func (p *pipeline) listen(ctx workflow.Context) {
 		}
 		p.status.Search = &st
 		p.show(ctx)
-		if err := upsert(ctx, p.in.Attributes, payload.PhaseSearch, &st); err != nil {
-			workflow.GetLogger(ctx).Warn("search attributes not set", "error", err)
-		}
+		upsert(ctx, p.in.Attributes, payload.PhaseSearch, &st)
 	}
 }
 
@@ -134,7 +136,7 @@ func (p *pipeline) listen(ctx workflow.Context) {
 // receives the result.
 func (p *pipeline) forward(ctx workflow.Context) {
 	for {
-		if workflow.Await(ctx, func() bool { return p.child != nil && p.control.Seq > p.sent }) != nil {
+		if flow.Await(ctx, func() bool { return p.child != nil && p.control.Seq > p.sent }) != nil {
 			return // cancelled, and the search with it
 		}
 		c := p.control
@@ -149,6 +151,9 @@ func (p *pipeline) forward(ctx workflow.Context) {
 // has sent, and calls show after each change. drain obeys the signals that have arrived but not
 // been received.
 func obey(ctx workflow.Context, control *payload.Control, show func(workflow.Context)) (drain func(workflow.Context)) {
+	if flow.Local(ctx) != nil {
+		return func(workflow.Context) {}
+	}
 	signals := workflow.GetSignalChannel(ctx, signalControl)
 	adopt := func(ctx workflow.Context, c payload.Control) {
 		if c.Seq > control.Seq {
@@ -156,7 +161,7 @@ func obey(ctx workflow.Context, control *payload.Control, show func(workflow.Con
 			show(ctx)
 		}
 	}
-	workflow.Go(ctx, func(ctx workflow.Context) {
+	flow.Go(ctx, func(ctx workflow.Context) {
 		for {
 			var c payload.Control
 			signals.Receive(ctx, &c)

@@ -16,9 +16,7 @@ func (p *pipeline) costs(ctx workflow.Context) error {
 		return nil
 	}
 	p.status.BankID = "" // the bank's workflow has ended, so this workflow runs the activities
-	if err := p.enter(ctx, payload.PhaseBank); err != nil {
-		return err
-	}
+	p.enter(ctx, payload.PhaseBank)
 	built, err := build(turn(ctx, turnPrepare), p.in.Tuning, "samples of levels", samples, payload.BuildLevelsInput{Folder: p.in.Folder, Samples: true, Shared: p.status.Prepared.Shared})
 	if err != nil {
 		return err

@@ -19,6 +19,9 @@
 // worker. If the workers share a store, the caller can pass a [payload.Submission] to [Compress]
 // instead of a directory.
 //
+// Package evalworker also runs [Compress] in the calling process, without a server. Code here
+// therefore starts coroutines, waits and reads the time through the internal package flow.
+//
 // Code here is replayed from history, so it reads no clock but [workflow.Now], uses no random
 // numbers and ranges over no map. The tests replay the recorded histories in testdata, and
 // workflowcheck checks the package.

@@ -5,6 +5,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/paretopress/paretopress/internal/flow"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -17,7 +18,7 @@ func (p *pipeline) early(ctx workflow.Context) error {
 		return nil
 	}
 	if _, err := p.soFar(ctx, 2, ""); err != nil && ctx.Err() == nil {
-		workflow.GetLogger(ctx).Warn("could not write the initial files", "error", err)
+		flow.Warn(ctx, "could not write the initial files", err)
 		return nil
 	}
 	return ctx.Err()
@@ -46,37 +47,35 @@ func (p *pipeline) refresh(ctx workflow.Context) (end func()) {
 	if p.status.Pick == nil || p.status.Prepared.Files == 0 {
 		return func() {}
 	}
-	ctx, cancel := workflow.WithCancel(ctx)
-	ended := workflow.NewWaitGroup(ctx)
-	ended.Add(1)
-	workflow.Go(ctx, func(ctx workflow.Context) {
-		defer ended.Done()
-		for wait := refreshFirst; workflow.Sleep(ctx, wait) == nil; wait = min(wait*3/2, refreshMost) {
+	ctx, cancel := flow.WithCancel(ctx)
+	ended := false
+	flow.Go(ctx, func(ctx workflow.Context) {
+		defer func() { ended = true }()
+		for wait := refreshFirst; flow.Sleep(ctx, wait) == nil; wait = min(wait*3/2, refreshMost) {
 			if p.control.Paused || p.control.Stop {
 				continue
 			}
 			if _, err := p.soFar(ctx, 1, ""); err != nil && ctx.Err() == nil {
-				workflow.GetLogger(ctx).Warn("could not write the improved files", "error", err)
+				flow.Warn(ctx, "could not write the improved files", err)
 			}
 		}
 	})
 	return func() {
 		cancel()
-		patient, release := workflow.NewDisconnectedContext(ctx)
-		defer release()
-		ended.Wait(patient)
+		awaitEnd(ctx, func() bool { return ended })
 	}
 }
 
 // first ends a run with its first answer, if that is all that was asked for. Started again, the run
 // goes on from there.
-func (p *pipeline) first(ctx workflow.Context) (payload.RunResult, error) {
+func (p *pipeline) first(ctx workflow.Context) error {
 	report, err := p.soFar(ctx, p.in.Tuning.WithDefaults().Attempts, payload.EndedQuick)
 	if err != nil {
-		return payload.RunResult{}, err
+		return err
 	}
 	p.status.Report = &report
-	return payload.RunResult{Folder: p.in.Folder, Steps: p.status.Prepared.Step + 1, Stopped: true, Report: report}, p.finish(ctx, true)
+	p.result = payload.RunResult{Steps: p.status.Prepared.Step + 1, Stopped: true, Report: report}
+	return p.finish(ctx, true)
 }
 
 // write writes the files that the report names, unless they are in the folder.
@@ -85,9 +84,7 @@ func (p *pipeline) write(ctx workflow.Context, attempts int) error {
 		return nil
 	}
 	if p.status.Phase != payload.PhaseSearch { // which goes on meanwhile
-		if err := p.enter(ctx, payload.PhaseWrite); err != nil {
-			return err
-		}
+		p.enter(ctx, payload.PhaseWrite)
 	}
 	res, err := attempt[payload.WriteFilesResult](turn(ctx, turnFile), p.in.Tuning, ActivityWriteFiles, "files for the runtime", attempts, payload.WriteFilesInput{Folder: p.in.Folder})
 	if err == nil {
@@ -101,15 +98,15 @@ func (p *pipeline) write(ctx workflow.Context, attempts int) error {
 // its first files. The run has its result whatever becomes of the check.
 func (p *pipeline) finish(ctx workflow.Context, first bool) error {
 	if in, ok := p.in.CheckFilesInput(first); ok && p.status.Prepared.Files > 0 {
-		err := p.enter(ctx, payload.PhaseCheck)
-		if err == nil {
-			p.status.Checked, err = attempt[payload.Checked](ctx, p.in.Tuning, ActivityCheckFiles, "speed and answers of the files", 2, in)
-		}
+		p.enter(ctx, payload.PhaseCheck)
+		var err error
+		p.status.Checked, err = attempt[payload.Checked](ctx, p.in.Tuning, ActivityCheckFiles, "speed and answers of the files", 2, in)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		} else if err != nil {
 			p.status.Checked.Notes = []string{"warning the files were not checked: " + Cause(err).Error()}
 		}
 	}
-	return p.enter(ctx, payload.PhaseDone)
+	p.enter(ctx, payload.PhaseDone)
+	return nil
 }

@@ -1,11 +1,13 @@
 package workflows
 
 import (
+	"errors"
 	"fmt"
 
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/paretopress/paretopress/internal/flow"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -15,9 +17,10 @@ import (
 func Finetune(ctx workflow.Context, in payload.FinetuneInput) (payload.FinishFinetuneResult, error) {
 	t := &training{in: in, st: in.Training, phase: payload.PhasePrepare}
 	t.st.Steps = in.Steps
-	if err := t.handle(ctx); err != nil {
+	if err := serve(ctx, t.status, t); err != nil {
 		return payload.FinishFinetuneResult{}, err
 	}
+	t.drain = obey(ctx, &t.st.Parent, t.show)
 	more, err := t.run(ctx)
 	if err == nil && more {
 		in.Training = t.st
@@ -40,9 +43,7 @@ type training struct {
 // run goes through the phases. more is true if the workflow has to continue as new.
 func (t *training) run(ctx workflow.Context) (more bool, err error) {
 	if t.st.Prepared == nil {
-		if err := t.enter(ctx, payload.PhasePrepare); err != nil {
-			return false, err
-		}
+		t.enter(ctx, payload.PhasePrepare)
 		if t.in.Tuning.Elsewhere() {
 			shared, err := do[payload.ShareTrainingResult](ctx, t.in.Tuning, ActivityShareTraining, "share the training with other machines", payload.ShareTrainingInput{Folder: t.in.Folder})
 			if err != nil {
@@ -56,18 +57,16 @@ func (t *training) run(ctx workflow.Context) (more bool, err error) {
 		}
 		t.st.Prepared, t.st.Step = &prepared, prepared.Step
 	}
-	if err := t.enter(ctx, payload.PhaseTrain); err != nil {
-		return false, err
-	}
+	t.enter(ctx, payload.PhaseTrain)
 	for segments := 0; ; segments++ {
-		if err := workflow.Await(ctx, func() bool { return !t.paused() || t.stopped() }); err != nil {
+		if err := flow.Await(ctx, func() bool { return !t.paused() || t.stopped() }); err != nil {
 			return false, err
 		}
 		to, left := t.next()
 		if t.stopped() || !left {
 			break
 		}
-		if n := t.in.Tuning.StepsPerRun; n > 0 && segments >= n || workflow.GetInfo(ctx).GetContinueAsNewSuggested() {
+		if historyIsFull(ctx, t.in.Tuning, segments) {
 			t.drain(ctx)
 			return true, nil
 		}
@@ -75,9 +74,7 @@ func (t *training) run(ctx workflow.Context) (more bool, err error) {
 			return false, err
 		}
 	}
-	if err := t.enter(ctx, payload.PhaseFinish); err != nil {
-		return false, err
-	}
+	t.enter(ctx, payload.PhaseFinish)
 	stops := t.st.Prepared.Stops
 	in := payload.FinishFinetuneInput{Folder: t.in.Folder, Shared: t.st.Shared, Interim: t.in.Steps < stops[len(stops)-1]}
 	out, err := do[payload.FinishFinetuneResult](ctx, t.in.Tuning, ActivityFinishFinetune, "held-out scores and the delta", in)
@@ -88,7 +85,8 @@ func (t *training) run(ctx workflow.Context) (more bool, err error) {
 		return false, err
 	}
 	t.st.Finished, t.st.Step, t.st.Loss = &out, out.Steps, out.Loss
-	return false, t.enter(ctx, payload.PhaseDone)
+	t.enter(ctx, payload.PhaseDone)
+	return false, nil
 }
 
 // next returns the next stop after the current step; left is false if there is none.
@@ -134,10 +132,10 @@ func (t *training) take(res payload.TrainResult) {
 }
 
 // enter begins a phase and publishes it.
-func (t *training) enter(ctx workflow.Context, phase string) error {
+func (t *training) enter(ctx workflow.Context, phase string) {
 	t.phase = phase
 	t.show(ctx)
-	return upsert(ctx, t.in.Attributes, phase, nil)
+	upsert(ctx, t.in.Attributes, phase, nil)
 }
 
 // show updates the page in the UI.
@@ -148,4 +146,26 @@ func (t *training) show(ctx workflow.Context) {
 // status returns the present status of the training.
 func (t *training) status() payload.Status {
 	return payload.Status{Folder: t.in.Folder, Phase: t.phase, Model: t.in.Model, Paused: t.paused(), Stopping: t.stopped(), Training: &t.st}
+}
+
+func (t *training) paused() bool  { return t.st.Control.Paused || t.st.Parent.Paused }
+func (t *training) stopped() bool { return t.st.Control.Stop || t.st.Parent.Stop }
+
+func (t *training) change(ctx workflow.Context, update string, tokens int64) payload.Control {
+	apply(&t.st.Control, update, tokens)
+	t.show(ctx)
+	return t.st.Control
+}
+
+func (t *training) refusal(update string, _ int64) error {
+	switch {
+	case update == UpdateExtend:
+		return errors.New("cannot extend a training, because its learning rate schedule ends at its last " +
+			"step: start a new training from its result")
+	case update == UpdateResume && !t.st.Control.Paused && t.st.Parent.Paused:
+		return errors.New("the run that this training belongs to is paused: resume that run")
+	case update == UpdateStop && t.phase == payload.PhasePrepare:
+		return errors.New("cannot stop: nothing is trained yet; cancel the training instead")
+	}
+	return commonRefusal(update, "training", t.status())
 }

@@ -7,6 +7,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/paretopress/paretopress/internal/flow"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -18,12 +19,13 @@ import (
 //
 // With a target, several mixes of its size are healed in part, and the better half goes on after
 // each comparison until one is left. Activity Heal decides which.
-func (p *pipeline) heal(ctx workflow.Context, step int) error {
-	p.status.Healing = &payload.Healing{}
-	if err := p.enter(ctx, payload.PhaseHeal); err != nil {
-		return err
+func (p *pipeline) heal(ctx workflow.Context) error {
+	if p.in.Heal == "" || p.control.Stop {
+		return nil
 	}
-	report, err := do[payload.ReportResult](ctx, p.in.Tuning, ActivityReport, "front.json before healing", payload.ReportInput{Folder: p.in.Folder, Step: step, Healing: true, Ended: p.status.Search.Ended})
+	p.status.Healing = &payload.Healing{}
+	p.enter(ctx, payload.PhaseHeal)
+	report, err := do[payload.ReportResult](ctx, p.in.Tuning, ActivityReport, "front.json before healing", payload.ReportInput{Folder: p.in.Folder, Step: p.searched.Step, Healing: true, Ended: p.status.Search.Ended})
 	if err != nil {
 		return err
 	}
@@ -64,7 +66,7 @@ func (p *pipeline) healPoints(ctx workflow.Context, plan payload.HealResult) (fa
 		case ctx.Err() != nil || !slices.Contains(permanentTypes, errorType(err)):
 			return nil, err
 		default:
-			workflow.GetLogger(ctx).Warn("point not healed", "point", point.ID, "error", err)
+			flow.Warn(ctx, "could not heal "+point.ID, err)
 			h.Failed = append(h.Failed, fmt.Sprintf("%s: %v", point.ID, Cause(err)))
 			failed = append(failed, point.ID)
 		}
@@ -82,8 +84,7 @@ func (p *pipeline) healPoint(ctx workflow.Context, point payload.HealPoint, plan
 	in := payload.FinetuneInput{Folder: point.Folder, ID: p.status.Healing.Flow, Model: p.in.Model, Method: plan.Method, Objective: plan.Objective, Steps: plan.Steps,
 		Tuning: p.in.Tuning, Attributes: p.in.Attributes, Training: payload.Training{Parent: p.control}}
 	p.sent = p.control.Seq
-	var trained payload.FinishFinetuneResult
-	err := child(ctx, o, WorkflowFinetune, in, &trained, func(f workflow.ChildWorkflowFuture) { p.child = f })
+	trained, err := child(ctx, o, WorkflowFinetune, Finetune, in, func(f workflow.ChildWorkflowFuture) { p.child = f })
 	p.child = nil
 	if err != nil {
 		return err

@@ -109,7 +109,7 @@ const (
 
 // Queries and updates of [Compress]; [Search] answers the same queries, with its own state.
 // [Finetune] has no front and no budget to extend; when stopped, it finishes with the steps made so
-// far. [Subnets] answers QueryStatus only.
+// far. [Subnets] has no front and no updates.
 const (
 	QueryStatus = "status" // → Status
 	QueryFront  = "front"  // → []FrontRow

@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/paretopress/paretopress/internal/flow"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -86,8 +87,13 @@ func do[R any](ctx workflow.Context, t payload.Tuning, name, summary string, in 
 
 // attempt runs one activity with the given number of attempts, and with as many again if the last
 // one failed because its worker was stopped or, up to a limit, because it does not know the
-// activity: another one may.
+// activity: another one may. Without a server, an activity has one attempt.
 func attempt[R any](ctx workflow.Context, t payload.Tuning, name, summary string, attempts int, in any) (R, error) {
+	if local := flow.Local(ctx); local != nil {
+		result, err := local.Execute(name, in)
+		out, _ := result.(R) // A failed activity may have no result.
+		return out, err
+	}
 	ctx = activity(ctx, t, name, summary, attempts)
 	for unknown, pause := 1, time.Second/4; ; {
 		var out R
@@ -99,20 +105,28 @@ func attempt[R any](ctx workflow.Context, t payload.Tuning, name, summary string
 		switch errorType(err) {
 		case ErrStopped:
 			// A step that makes every machine sick must let the steps of other jobs pass.
-			if steppedAside(err) && workflow.GetVersion(ctx, "a pause after a sick machine", workflow.DefaultVersion, 1) == 1 {
-				if err := workflow.Sleep(ctx, pause); err != nil {
+			if steppedAside(err) && flow.HasChange(ctx, "a pause after a sick machine") {
+				if err := flow.Sleep(ctx, pause); err != nil {
 					return out, err
 				}
 				pause = min(2*pause, longestAside)
 			}
 			continue
 		case errUnknownActivity:
-			if unknown++; unknown <= rounds && workflow.GetVersion(ctx, "unknown activities are sent again", workflow.DefaultVersion, 1) == 1 {
+			if unknown++; unknown <= rounds && flow.HasChange(ctx, "unknown activities are sent again") {
 				continue
 			}
 		}
 		return out, err
 	}
+}
+
+// historyIsFull reports whether a workflow that has made so many steps should continue as new.
+func historyIsFull(ctx workflow.Context, t payload.Tuning, steps int) bool {
+	if flow.Local(ctx) != nil {
+		return false
+	}
+	return t.StepsPerRun > 0 && steps >= t.StepsPerRun || workflow.GetInfo(ctx).GetContinueAsNewSuggested()
 }
 
 // errUnknownActivity is the type that the SDK gives the error of a worker that does not know an

@@ -9,6 +9,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/paretopress/paretopress/internal/flow"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -28,6 +29,9 @@ func PagePath(namespace, id, execution string) string {
 // setPage sets the page of a workflow. A page that cannot be written leaves the last one: a panic
 // would block the workflow, whose work does not depend on it.
 func setPage(ctx workflow.Context, page func() string) {
+	if flow.Local(ctx) != nil {
+		return
+	}
 	defer func() {
 		if r := recover(); r != nil {
 			workflow.GetLogger(ctx).Error("page not written", "panic", r)

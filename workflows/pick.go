@@ -19,9 +19,7 @@ func (p *pipeline) pick(ctx workflow.Context) error {
 	}
 	if len(res.Build) > 0 {
 		p.status.BankID = ""
-		if err := p.enter(ctx, payload.PhaseBank); err != nil {
-			return err
-		}
+		p.enter(ctx, payload.PhaseBank)
 	}
 	if _, err := build(turn(ctx, turnAnswer), p.in.Tuning, "levels of the initial result", res.Build, payload.BuildLevelsInput{Folder: p.in.Folder, Ask: res.Ask, Shared: res.Shared}); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/paretopress/paretopress/internal/flow"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -23,19 +24,18 @@ func Search(ctx workflow.Context, in payload.SearchInput) (payload.SearchResult,
 		stopped: func() bool { return s.st.Control.Stop || s.late },
 	}
 	if s.st.Time = in.Run.Time; s.st.Started.IsZero() {
-		s.st.Started = workflow.Now(ctx)
+		s.st.Started = flow.Now(ctx)
 	}
 	if in.Run.Time > 0 {
-		workflow.Go(ctx, func(ctx workflow.Context) {
-			s.late = workflow.Sleep(ctx, in.Run.Time-workflow.Now(ctx).Sub(s.st.Started)) == nil
+		flow.Go(ctx, func(ctx workflow.Context) {
+			s.late = flow.Sleep(ctx, in.Run.Time-flow.Now(ctx).Sub(s.st.Started)) == nil
 		})
 	}
-	if err := s.handle(ctx); err != nil {
+	if err := serve(ctx, s.status, nil); err != nil {
 		return payload.SearchResult{}, err
 	}
-	if err := s.publish(ctx); err != nil {
-		return payload.SearchResult{}, err
-	}
+	s.drain = obey(ctx, &s.st.Control, s.show)
+	s.publish(ctx)
 	more, err := s.loop(ctx)
 	switch {
 	case s.st.Control.Stop:
@@ -61,18 +61,6 @@ type searcher struct {
 	late    bool                   // its time is up
 }
 
-// handle sets up the queries and listens to the run.
-func (s *searcher) handle(ctx workflow.Context) error {
-	if err := workflow.SetQueryHandler(ctx, QueryStatus, func() (payload.Status, error) { return s.status(), nil }); err != nil {
-		return err
-	}
-	if err := workflow.SetQueryHandler(ctx, QueryFront, func() ([]payload.FrontRow, error) { return s.st.Front, nil }); err != nil {
-		return err
-	}
-	s.drain = obey(ctx, &s.st.Control, s.show)
-	return nil
-}
-
 // show updates the page in the UI.
 func (s *searcher) show(ctx workflow.Context) {
 	setPage(ctx, func() string { return searchPage(s.status()) })
@@ -90,9 +78,7 @@ func (s *searcher) loop(ctx workflow.Context) (more bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if err := s.take(ctx, adv); err != nil {
-			return false, err
-		}
+		s.take(ctx, adv)
 		if adv.Done {
 			if s.drain(ctx); s.st.Control.Budget > budget && !s.st.Control.Stop {
 				continue // extended just in time
@@ -119,7 +105,7 @@ func (s *searcher) loop(ctx workflow.Context) (more bool, err error) {
 		s.st.Step = adv.Step
 		s.st.Steps++
 		steps++
-		if (s.in.Tuning.StepsPerRun > 0 && steps >= s.in.Tuning.StepsPerRun) || workflow.GetInfo(ctx).GetContinueAsNewSuggested() {
+		if historyIsFull(ctx, s.in.Tuning, steps) {
 			s.drain(ctx)
 			return true, nil
 		}
@@ -127,37 +113,40 @@ func (s *searcher) loop(ctx workflow.Context) (more bool, err error) {
 }
 
 // take records what Advance reports about the search, and publishes it.
-func (s *searcher) take(ctx workflow.Context, adv payload.AdvanceResult) error {
+func (s *searcher) take(ctx workflow.Context, adv payload.AdvanceResult) {
 	// The run must not go on showing nothing for a whole step of a search that was resumed.
-	if s.st.Steps == 0 && adv.Tokens > 0 && workflow.GetVersion(ctx, "a resumed search reports at once", workflow.DefaultVersion, 1) == 1 {
+	if s.st.Steps == 0 && adv.Tokens > 0 && flow.HasChange(ctx, "a resumed search reports at once") {
 		s.st.Reported = time.Time{}
 	}
-	s.st.Take(adv, workflow.Now(ctx).Sub(s.st.Started))
-	return s.publish(ctx)
+	s.st.Take(adv, flow.Now(ctx).Sub(s.st.Started))
+	if local := flow.Local(ctx); local != nil {
+		local.Searched(s.st.Progress(s.st.Control.Budget))
+	}
+	s.publish(ctx)
 }
 
 // publish updates the page in the UI and, less often, the search attributes and the run. The time
 // between two reports to the run is a fiftieth of the time searched so far, so that a search of
 // weeks adds only a few hundred events to the run's history.
-func (s *searcher) publish(ctx workflow.Context) error {
+func (s *searcher) publish(ctx workflow.Context) {
 	s.show(ctx)
-	now := workflow.Now(ctx)
+	now := flow.Now(ctx)
 	if !s.st.Reported.IsZero() && now.Sub(s.st.Reported) < max(5*time.Second, now.Sub(s.st.Started)/50) {
-		return nil
+		return
 	}
 	s.st.Reported = now
 	s.tellRun(ctx)
-	return upsert(ctx, s.in.Attributes, payload.PhaseSearch, &s.st)
+	upsert(ctx, s.in.Attributes, payload.PhaseSearch, &s.st)
 }
 
 // tellRun sends the state to the run that this search belongs to. It does not wait for delivery:
 // the run receives the final state as the result.
 func (s *searcher) tellRun(ctx workflow.Context) {
-	parent := workflow.GetInfo(ctx).ParentWorkflowExecution
-	if parent == nil {
+	if flow.Local(ctx) != nil || workflow.GetInfo(ctx).ParentWorkflowExecution == nil {
 		return
 	}
-	patient, _ := workflow.NewDisconnectedContext(ctx)
+	parent := workflow.GetInfo(ctx).ParentWorkflowExecution
+	patient, _ := flow.NewDisconnectedContext(ctx)
 	workflow.SignalExternalWorkflow(patient, parent.ID, "", signalProgress, s.st)
 }
 
@@ -171,9 +160,9 @@ func (s *searcher) status() payload.Status {
 }
 
 // upsert sets the search attributes of a workflow, if its job has any. st may be nil.
-func upsert(ctx workflow.Context, attributes bool, phase string, st *payload.State) error {
+func upsert(ctx workflow.Context, attributes bool, phase string, st *payload.State) {
 	if !attributes {
-		return nil
+		return
 	}
 	u := []temporal.SearchAttributeUpdate{AttributePhase.ValueSet(phase)}
 	if st != nil && len(st.Front) > 0 {
@@ -182,5 +171,7 @@ func upsert(ctx workflow.Context, attributes bool, phase string, st *payload.Sta
 	if st != nil && st.Best > 0 && st.Fitness == "" {
 		u = append(u, AttributeBest.ValueSet(st.Best))
 	}
-	return workflow.UpsertTypedSearchAttributes(ctx, u...)
+	if err := workflow.UpsertTypedSearchAttributes(ctx, u...); err != nil {
+		flow.Warn(ctx, "search attributes not set", err)
+	}
 }

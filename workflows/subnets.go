@@ -17,12 +17,10 @@ import (
 func Subnets(ctx workflow.Context, in payload.SubnetsInput) (payload.SubnetsResult, error) {
 	s := &subnets{in: in, phase: payload.PhasePrepare}
 	out := payload.SubnetsResult{Folder: in.Folder}
-	if err := workflow.SetQueryHandler(ctx, QueryStatus, func() (payload.Status, error) { return s.status(), nil }); err != nil {
+	if err := serve(ctx, s.status, nil); err != nil {
 		return out, err
 	}
-	if err := s.enter(ctx, payload.PhasePrepare); err != nil {
-		return out, err
-	}
+	s.enter(ctx, payload.PhasePrepare)
 	plan, err := do[payload.PrepareSubnetsResult](ctx, in.Tuning, ActivityPrepareSubnets, "directories of the steps", payload.PrepareSubnetsInput{Folder: in.Folder, ID: in.ID})
 	if err != nil {
 		return out, err
@@ -33,9 +31,7 @@ func Subnets(ctx workflow.Context, in payload.SubnetsInput) (payload.SubnetsResu
 			continue
 		}
 		step.Begun = true
-		if err := s.enter(ctx, step.Name); err != nil {
-			return out, err
-		}
+		s.enter(ctx, step.Name)
 		stopped, err := s.carryOut(ctx, step)
 		if err != nil {
 			return out, err
@@ -46,7 +42,8 @@ func Subnets(ctx workflow.Context, in payload.SubnetsInput) (payload.SubnetsResu
 		}
 		step.Done = true
 	}
-	return out, s.enter(ctx, payload.PhaseDone)
+	s.enter(ctx, payload.PhaseDone)
+	return out, nil
 }
 
 // subnets is a search for subnetworks in progress.
@@ -69,14 +66,12 @@ func (s *subnets) carryOut(ctx workflow.Context, step *payload.SubnetsStep) (sto
 	case step.Run != nil:
 		in := *step.Run
 		in.Tuning, in.Attributes = s.in.Tuning, s.in.Attributes
-		var out payload.RunResult
-		err = child(ctx, o, WorkflowCompress, in, &out, started)
+		out, err := child(ctx, o, WorkflowCompress, Compress, in, started)
 		return out.Stopped, err
 	case step.Training != nil:
 		in := *step.Training
 		in.Tuning, in.Attributes = s.in.Tuning, s.in.Attributes
-		var out payload.FinishFinetuneResult
-		err = child(ctx, o, WorkflowFinetune, in, &out, started)
+		out, err := child(ctx, o, WorkflowFinetune, Finetune, in, started)
 		return err == nil && out.Steps < in.Steps, err
 	}
 	_, err = do[payload.MakeModelResult](ctx, s.in.Tuning, ActivityMakeModel, step.Does, payload.MakeModelInput{Folder: s.in.Folder, Step: step.Name})
@@ -84,10 +79,10 @@ func (s *subnets) carryOut(ctx workflow.Context, step *payload.SubnetsStep) (sto
 }
 
 // enter begins a phase, which has the name of its step, and publishes it.
-func (s *subnets) enter(ctx workflow.Context, phase string) error {
+func (s *subnets) enter(ctx workflow.Context, phase string) {
 	s.phase = phase
 	s.show(ctx)
-	return upsert(ctx, s.in.Attributes, phase, nil)
+	upsert(ctx, s.in.Attributes, phase, nil)
 }
 
 // show updates the page in the UI.

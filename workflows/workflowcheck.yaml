@@ -19,3 +19,8 @@ decls:
   math/rand/v2.ExpFloat64: true
   math/rand/v2.Perm: true
   math/rand/v2.Shuffle: true
+  # These run only in a workflow without a server, which is never replayed.
+  (*github.com/paretopress/paretopress/internal/flow.Context).Execute: false
+  (*github.com/paretopress/paretopress/internal/flow.Context).await: false
+  (*github.com/paretopress/paretopress/internal/flow.process).derive: false
+  (*github.com/paretopress/paretopress/internal/flow.process).start: false

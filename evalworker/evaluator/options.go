@@ -31,8 +31,18 @@ type Options struct {
 	Commands map[string]string
 	// Try runs a GGUF file that has just been written. [files are not run]
 	Try Trier
-	// Check times the files of a finished run and checks their answers. [that is left out]
+	// Check replaces the step that times the files of a finished run and checks their answers.
 	Check func(context.Context, payload.CheckFilesInput, payload.Reporter) (payload.Checked, error)
+	// Llama says where that step looks for llama.cpp. The program must import the module's root
+	// package, which serves llama.cpp's child processes. [without Check, the step is left out]
+	Llama *Libraries
+}
+
+// Libraries says where llama.cpp's libraries are.
+type Libraries struct {
+	Folder   string              // If it is empty, the usual places are searched.
+	Getenv   func(string) string // reads the environment, such as [os.Getenv]; it must not be nil
+	Required bool                // If the libraries do not load, the engine does not take their place.
 }
 
 // WithDefaults returns the options with zero fields replaced by their defaults.

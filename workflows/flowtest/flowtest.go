@@ -207,7 +207,9 @@ func (a *Activities) Evaluate(ctx context.Context, in payload.EvaluateInput) (pa
 			out.Scored++
 			out.Tokens += StepTokens / Candidates
 		}
-		activity.RecordHeartbeat(ctx, payload.Progress{Done: int64(c - in.From + 1), Total: int64(in.To - in.From), Unit: "candidates"})
+		if activity.IsActivity(ctx) {
+			activity.RecordHeartbeat(ctx, payload.Progress{Done: int64(c - in.From + 1), Total: int64(in.To - in.From), Unit: "candidates"})
+		}
 	}
 	return out, nil
 }

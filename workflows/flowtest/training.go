@@ -70,7 +70,9 @@ func (a *Activities) Train(ctx context.Context, in payload.TrainInput) (payload.
 		out.Step++
 		out.Tokens += TrainTokens
 		out.Loss = 1 / float64(out.Step)
-		activity.RecordHeartbeat(ctx, payload.Progress{Done: int64(out.Step), Total: TrainSteps, Unit: "steps"})
+		if activity.IsActivity(ctx) {
+			activity.RecordHeartbeat(ctx, payload.Progress{Done: int64(out.Step), Total: TrainSteps, Unit: "steps"})
+		}
 	}
 	out.Seconds = float64(out.Tokens) / TrainTokens * time.Minute.Seconds()
 	return out, nil

@@ -81,7 +81,7 @@ func (s *session) benchSearch(ctx context.Context, flags *pflag.FlagSet, b evalw
 		func(search, activity string, now payload.Progress) {
 			if activity == "" {
 				p.Finish(search, "")
-			} else {
+			} else if activity != payload.PhaseSearch {
 				p.Report(search, now.Unit, now.Done, now.Total, activity)
 			}
 		})

@@ -12,14 +12,15 @@ import (
 	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/device"
+	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/objective"
 )
 
 // benchTypes measures and prints the speed of each type. ref is the model whose shapes count, or empty.
 func (s *session) benchTypes(ctx context.Context, ref string, threads int) (err error) {
-	threads = cmp.Or(threads, resolve.LlamaThreads())
-	c, name := resolve.UsualModel, "a model with a billion parameters"
+	threads = cmp.Or(threads, filecheck.LlamaThreads())
+	c, name := filecheck.UsualModel, "a model with a billion parameters"
 	var ck *model.Checkpoint
 	if ref != "" {
 		if ck, err = s.resolver.OpenAny(ctx, ref); err != nil {
@@ -45,11 +46,11 @@ func (s *session) benchTypes(ctx context.Context, ref string, threads int) (err 
 		add(kind, resolve.BitsOfName(kind), speed.OfTypes(t, c, func(model.Module) string { return kind }))
 	}
 	if ck != nil && ck.GGUFPath() != "" {
-		measured, _, err := s.resolver.TimeFile(ctx, ck, threads)
+		measured, _, err := s.resolver.Checker().TimeFile(ctx, ck, threads)
 		if err != nil {
 			return err
 		}
-		bits := resolve.BitsOfModel(ck)
+		bits := filecheck.BitsOfModel(ck)
 		add("the file, estimated", bits, speed.OfTypes(t, c, typesOf(ck)))
 		add("the file, measured", bits, measured)
 	}

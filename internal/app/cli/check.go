@@ -12,11 +12,12 @@ import (
 	"github.com/paretopress/paretopress/internal/app/catalog"
 	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
 
 func (s *session) checkCommand() *cobra.Command {
-	var cf resolve.CheckOptions
+	var cf filecheck.Options
 	cmd := &cobra.Command{
 		Use:   "check (RUN [FILE…] | FILE… --teacher ORIGINAL)",
 		Short: "Check whether a compressed model answers prompts like the original",
@@ -58,7 +59,7 @@ divergence exceeds --max-kl, or if its answers are worse than chance can explain
 	f.IntVar(&cf.MaxTokens, "max-tokens", 0, "maximum length of the original's answers in tokens (default: 256, or "+
 		"2048 for reasoning models)")
 	f.StringVar(&cf.Text, "text", "", "`files` with evaluation text for the KL divergence; every fourth window is used (default: "+jobs.GeneralText+", a built-in text)")
-	f.StringVar(&cf.Context, "context", resolve.LongContext, "length of the long context in `tokens`, such as 16k, "+
+	f.StringVar(&cf.Context, "context", filecheck.LongContext, "length of the long context in `tokens`, such as 16k, "+
 		"limited by the model and the text; 0 skips this test")
 	f.StringVar(&cf.Evaluator, "evaluator", "", "what runs the models: llama (llama.cpp's libraries) or engine (the "+
 		"built-in engine) (default: llama if its libraries are found, otherwise engine)")
@@ -69,7 +70,7 @@ divergence exceeds --max-kl, or if its answers are worse than chance can explain
 }
 
 // check checks files, or the files of a run.
-func (s *session) check(ctx context.Context, args []string, cf resolve.CheckOptions) error {
+func (s *session) check(ctx context.Context, args []string, cf filecheck.Options) error {
 	given := args[0]
 	if cf.Teacher == "" {
 		args[0] = s.catalog.RunOf(args[0])
@@ -88,19 +89,20 @@ func (s *session) check(ctx context.Context, args []string, cf resolve.CheckOpti
 		s.Say("warning %s is not the file that its run wrote; repeat the run command to restore it", given)
 		run, files = nil, []string{given}
 	}
-	r, err := s.resolver.CheckFiles(ctx, files, cf)
+	s.resolver.SayTask(cf.Task)
+	r, err := s.resolver.Checker().CheckFiles(ctx, files, cf)
 	if err != nil {
 		return err
 	}
 	if run != nil && cf.Teacher == run.original() {
-		s.resolver.KeepChecks(run.folder, r)
+		s.resolver.Checker().KeepChecks(run.folder, r)
 	}
 	if s.JSON {
 		err = s.PrintJSON(r)
 	} else {
 		s.printer.PrintCheck(r, cf.Verbose)
 	}
-	if at := slices.IndexFunc(r.Files, func(f resolve.CheckedFile) bool { return !f.Passed }); at >= 0 && err == nil {
+	if at := slices.IndexFunc(r.Files, func(f filecheck.CheckedFile) bool { return !f.Passed }); at >= 0 && err == nil {
 		err = fmt.Errorf("%s %s", r.Files[at].Path, r.Files[at].Verdict)
 	}
 	return err

@@ -14,8 +14,8 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/evalworker/front"
-	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/internal/device"
+	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/internal/llama/llamatest"
 	"github.com/paretopress/paretopress/internal/modeltest"
 )
@@ -147,7 +147,7 @@ func TestTimesOfThisMachine(t *testing.T) {
 	env, out, libraries := dataEnv(t), filepath.Join(t.TempDir(), "run"), llamatest.Libraries(t)
 	watch, err := llama.NewStopwatch(t.Context(), llama.Options{Folder: libraries}, 1)
 	require.NoError(t, err)
-	here := watch.Table(resolve.UsualModel)
+	here := watch.Table(filecheck.UsualModel)
 	watch.Close()
 	here.Types = map[string]device.Rate{"f16": {Decode: 9, Prefill: 1}, "q8_0": {Decode: 2, Prefill: 1}, "q4_0": {Decode: 1, Prefill: 1}}
 	job := []string{"run", modeltest.Folder(t), "--text", builtinText(t, 4000), "--max-windows", "8", "--seq-len", "64", "--types", "q8_0,q4_0", "--quant-method", "rtn", "--bpw", "6",

@@ -16,11 +16,11 @@ import (
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/app/collection"
-	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/internal/app/start"
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/objective"
@@ -205,7 +205,7 @@ func (p *publication) finishMLX(ctx context.Context, size string) (f MLXFolder, 
 	if err != nil || !p.Check || f.Answers != "" {
 		return f, changed, err
 	}
-	r, err := p.Resolver.CheckFiles(ctx, []string{f.Path}, resolve.CheckOptions{Teacher: p.model, Context: resolve.LongContext})
+	r, err := p.Resolver.Checker().CheckFiles(ctx, []string{f.Path}, filecheck.Options{Teacher: p.model, Context: filecheck.LongContext})
 	if err != nil {
 		return f, changed, fmt.Errorf("--check: %w", err)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -217,7 +218,7 @@ func (p *publication) checkAnswers(ctx context.Context) (failed error) {
 	if len(paths) == 0 {
 		return nil
 	}
-	r, err := p.Resolver.CheckFiles(ctx, paths, resolve.CheckOptions{Teacher: p.model, Context: resolve.LongContext})
+	r, err := p.Resolver.Checker().CheckFiles(ctx, paths, filecheck.Options{Teacher: p.model, Context: filecheck.LongContext})
 	if err != nil {
 		return fmt.Errorf("--check: %w", err)
 	}

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,21 +21,12 @@ import (
 	"github.com/paretopress/paretopress/internal/device"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/internal/jobs"
 	library "github.com/paretopress/paretopress/internal/llama"
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
-	"github.com/paretopress/paretopress/objective"
-	"github.com/paretopress/paretopress/report"
 )
-
-// UsualModel has the shape that types are timed on where no model is named: a billion weights.
-var UsualModel = model.Config{Arch: "llama", Layers: 16, Hidden: 2048, Heads: 32, KVHeads: 8, HeadDim: 64, FFN: 8192, Vocab: 32000}
-
-// LlamaThreads returns the number of threads that llama.cpp takes by default: one for each core.
-func LlamaThreads() int {
-	return min(runtime.GOMAXPROCS(0), cmp.Or(cpuid.CPU.PhysicalCores, runtime.GOMAXPROCS(0)))
-}
 
 // DeviceTable returns the speed of each type here, for the shapes of a model. The data folder keeps
 // it by device, build, threads and shape, and it is measured unless that has a good one.
@@ -94,22 +84,6 @@ func BitsOfName(kind string) float64 {
 	return 16 // f16 is the one type there that is not quantized
 }
 
-// TimeFile measures how fast llama.cpp runs a GGUF file here, and returns that also as reports
-// have it.
-func (rs *Resolver) TimeFile(ctx context.Context, ck *model.Checkpoint, threads int) (t objective.Times, timing report.Timing, err error) {
-	watch, err := llama.NewStopwatch(ctx, rs.LlamaOptions(), threads)
-	if err != nil {
-		return t, timing, err
-	}
-	defer watch.Close()
-	r, busy, err := watch.Files(ctx, ck)
-	if err != nil {
-		return t, timing, err
-	}
-	t = objective.Times{Decode: int64(r[0].Decode), Prefill: int64(r[0].Prefill)}
-	return t, report.Timing{Speed: 1e9 / r[0].Decode, Device: watch.Table(ck.Config()).String(), Busy: busy}, nil
-}
-
 // deviceHere is the value of --device that stands for this machine.
 const deviceHere = "here"
 
@@ -149,28 +123,10 @@ func (rs *Resolver) timesIn(ctx context.Context, folder string) string {
 	if folder == "" {
 		return ""
 	}
-	if begun, err := jobs.ReadRun(folder); err == nil && rs.threadsFor(ctx, begun) == LlamaThreads() {
+	if begun, err := jobs.ReadRun(folder); err == nil && rs.Checker().ThreadsFor(ctx, begun) == filecheck.LlamaThreads() {
 		return begun.Device
 	}
 	return ""
-}
-
-// threadsFor returns the number of threads of a job's device if llama.cpp finds that device here,
-// and otherwise 0.
-func (rs *Resolver) threadsFor(ctx context.Context, job jobs.Run) int {
-	t, err := job.DeviceTable()
-	if err != nil || t.Device == "" {
-		return 0
-	}
-	watch, err := llama.NewStopwatch(ctx, rs.LlamaOptions(), 1)
-	if err != nil {
-		return 0
-	}
-	defer watch.Close()
-	if threads, ok := t.ThreadsOn(watch.Table(UsualModel).Device); ok && threads <= runtime.GOMAXPROCS(0) {
-		return threads
-	}
-	return 0
 }
 
 // sayGaps says what a table lacks of a job's types.
@@ -201,7 +157,7 @@ func namedDevice(name string) (device.Table, error) {
 	}
 	threads, err := strconv.Atoi(cores)
 	if !counted {
-		threads = LlamaThreads()
+		threads = filecheck.LlamaThreads()
 	} else if err != nil || threads < 1 {
 		return device.Table{}, fmt.Errorf("%s: want a number of cores, as in %s:8", name, kind)
 	}
@@ -224,11 +180,11 @@ func (rs *Resolver) thisDevice(ctx context.Context, ref string, resume bool) (de
 	}
 	good := func(kept device.Table) bool { return resume || !kept.Busy && (kept.CPU == nil || kept.CPU.BesideCard) }
 	if rs.Ahead != nil {
-		return rs.DeviceTable(ctx, rs.Ahead.Config, LlamaThreads(), good)
+		return rs.DeviceTable(ctx, rs.Ahead.Config, filecheck.LlamaThreads(), good)
 	}
 	ck, err := rs.OpenAny(ctx, ref)
 	if err != nil {
 		return device.Table{}, err
 	}
-	return rs.DeviceTable(ctx, ck.Config(), LlamaThreads(), good)
+	return rs.DeviceTable(ctx, ck.Config(), filecheck.LlamaThreads(), good)
 }

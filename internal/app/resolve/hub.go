@@ -114,24 +114,11 @@ func (rs *Resolver) OpenAny(ctx context.Context, ref string) (*model.Checkpoint,
 	if err != nil {
 		return nil, err
 	}
-	if ck := rs.models[path]; ck != nil {
-		return ck, nil
-	}
-	ck, err := model.OpenAny(path)
-	if err != nil {
-		return nil, err
-	}
-	rs.models[path] = ck
-	return ck, nil
+	return rs.models.Open(path)
 }
 
 // CloseModels closes the models that [Resolver.OpenAny] has opened.
-func (rs *Resolver) CloseModels() {
-	for _, ck := range rs.models {
-		_ = ck.Close() // opened for reading only
-	}
-	clear(rs.models)
-}
+func (rs *Resolver) CloseModels() { rs.models.Close() }
 
 // warnOfModel prints, once in a command, what is left out of the model at a location. The user
 // knows the model as name.

@@ -11,7 +11,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/internal/durable"
-	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/internal/jobs"
 	library "github.com/paretopress/paretopress/internal/llama"
 	"github.com/paretopress/paretopress/model"
@@ -21,7 +21,16 @@ import (
 func (rs *Resolver) Options() evalworker.Options {
 	at := rs.LlamaOptions()
 	evaluators := map[string]evaluator.Loader{llama.Name: llama.Loader(at)} // beside the engine
-	return evalworker.Options{Threads: rs.Threads, Cache: rs.Cache.Size(), Hub: rs.Hub(), Evaluators: evaluators, Commands: rs.Commands, Try: llama.Trier(at), Check: rs.Quiet().checkRun}
+	named := rs.Llama != "" || rs.Getenv(library.Variable) != ""
+	return evalworker.Options{
+		Threads: rs.Threads, Cache: rs.Cache.Size(), Hub: rs.Hub(), Evaluators: evaluators, Commands: rs.Commands,
+		Try: llama.Trier(at), Llama: &evaluator.Libraries{Folder: at.Folder, Getenv: at.Getenv, Required: named},
+	}
+}
+
+// Checker returns a checker of files that shares the resolver's models and console.
+func (rs *Resolver) Checker() filecheck.Checker {
+	return filecheck.Checker{Options: rs.Options(), Open: rs.OpenAny, Say: rs.Say, Step: rs.NotedStep}
 }
 
 // LlamaOptions returns where llama.cpp is to be found.
@@ -128,12 +137,4 @@ func (rs *Resolver) checkRotatedFile(ctx context.Context, ref, evaluatorName str
 		return nil // scoring reports a model that does not open
 	}
 	return llama.CheckRotation(ctx, rs.LlamaOptions())
-}
-
-// CheckEvaluator returns an error for an evaluator that there is not; empty is the one that fits.
-func CheckEvaluator(name string) error {
-	if name != "" && name != evaluator.Engine && name != llama.Name {
-		return fault.BadSetting("evaluator", "%q is neither %s nor %s", name, evaluator.Engine, llama.Name)
-	}
-	return nil
 }

@@ -9,12 +9,12 @@ import (
 
 	"github.com/paretopress/paretopress/internal/hub"
 	library "github.com/paretopress/paretopress/internal/llama"
-	"github.com/paretopress/paretopress/model"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/evalworker/remote"
 	"github.com/paretopress/paretopress/internal/app/catalog"
 	"github.com/paretopress/paretopress/internal/app/ui"
+	"github.com/paretopress/paretopress/internal/filecheck"
 )
 
 // Resolver completes requests on this machine. It keeps models open until [Resolver.CloseModels],
@@ -33,14 +33,14 @@ type Resolver struct {
 	// Ahead is the model of which a run was told before its weights were here; nil: none.
 	Ahead *Undownloaded
 
-	before func(*hub.Lacking) error     // is asked before weights are downloaded; nil: nobody
-	models map[string]*model.Checkpoint // open ones, by path
-	warned map[string]bool              // folders of models whose warnings were printed
+	before func(*hub.Lacking) error // is asked before weights are downloaded; nil: nobody
+	models filecheck.Models
+	warned map[string]bool // folders of models whose warnings were printed
 }
 
 // New returns a resolver for jobs whose workers are on this machine.
 func New(c *catalog.Catalog) *Resolver {
-	rs := &Resolver{Console: c.Console, Catalog: c, Site: here{}, models: map[string]*model.Checkpoint{}, warned: map[string]bool{}}
+	rs := &Resolver{Console: c.Console, Catalog: c, Site: here{}, models: filecheck.Models{}, warned: map[string]bool{}}
 	rs.Card = func(ctx context.Context) (library.Device, bool) { return llama.Card(ctx, rs.LlamaOptions()) }
 	return rs
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/score"
 	questions "github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
 
@@ -22,7 +23,7 @@ func (rs *Resolver) CompleteScoring(ctx context.Context, in *score.Input, shorte
 	case in.MaxWindows < 0:
 		return fault.BadSetting("max-seqs", "%d is negative", in.MaxWindows)
 	}
-	if err := cmp.Or(CheckEvaluator(in.Evaluator), CheckScoring(*in)); err != nil {
+	if err := cmp.Or(filecheck.CheckEvaluator(in.Evaluator), CheckScoring(*in)); err != nil {
 		return err
 	}
 	rs.SayTask(in.Task)

@@ -8,6 +8,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
@@ -25,13 +26,13 @@ type SizeCheck struct {
 
 // CheckSizes looks at the sizes of a model and of what a job makes of it.
 func CheckSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on SizeCheck) {
-	if quantized(ck) && job.Teacher == "" { // what was lost is lost
+	if filecheck.Quantized(ck) && job.Teacher == "" { // what was lost is lost
 		defer func() {
 			on.Note("note    the model is already quantized, to %.1f bits per weight, "+
-				"so KL divergence is measured against a quantized model; start from the 16-bit original if you can", BitsOfModel(ck))
+				"so KL divergence is measured against a quantized model; start from the 16-bit original if you can", filecheck.BitsOfModel(ck))
 		}()
 	}
-	on.NoteKept(ck.Config(), searched, quantized(ck))
+	on.NoteKept(ck.Config(), searched, filecheck.Quantized(ck))
 	if kept := space.Undivided(searched, job); kept.Matrices > 0 {
 		on.Note("note    %d matrices (%s) stay in 16 bits, because their row length is not a multiple of any group size in --types", kept.Matrices, ui.Megabytes(kept.Bytes))
 	}
@@ -107,14 +108,6 @@ var errPointless = fault.Usage("the model already fits, so there is nothing to c
 
 // bitsOf returns the bits that a weight has in a file.
 func bitsOf(bytes, weights int64) float64 { return 8 * float64(bytes) / float64(max(1, weights)) }
-
-// BitsOfModel returns the bits that a weight has in a model's files.
-func BitsOfModel(ck *model.Checkpoint) float64 {
-	return bitsOf(ck.FileBytes(), ck.Config().Parameters())
-}
-
-// quantized reports whether a model's files are too small for weights in 16 bits.
-func quantized(ck *model.Checkpoint) bool { return BitsOfModel(ck) < 12 }
 
 // bitsOfType returns the bits that a weight has in one of ggml's types.
 func bitsOfType(t packed.GGMLType) float64 { return bitsOf(t.Bytes(1, 256), 256) }

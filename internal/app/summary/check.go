@@ -6,13 +6,13 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/evalworker/check"
-	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/internal/app/ui"
+	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/objective"
 )
 
 // PrintCheck prints the result of check.
-func (pr *Printer) PrintCheck(r resolve.CheckReport, answers bool) {
+func (pr *Printer) PrintCheck(r filecheck.Report, answers bool) {
 	for i, f := range r.Files {
 		if i > 0 {
 			pr.Printf("\n")
@@ -30,7 +30,7 @@ func (pr *Printer) PrintCheck(r resolve.CheckReport, answers bool) {
 			pr.Printf("%-7s %s\n", line[0], line[1])
 		}
 	}
-	ran := slices.IndexFunc(r.Files, resolve.CheckedFile.Ran)
+	ran := slices.IndexFunc(r.Files, filecheck.CheckedFile.Ran)
 	if ran < 0 {
 		return
 	}
@@ -73,11 +73,11 @@ func (pr *Printer) printAnswers(all []check.Exchange) {
 }
 
 // printClosest says which of several files is closest to the original, if their KL tells.
-func (pr *Printer) printClosest(files []resolve.CheckedFile) {
-	if files = slices.DeleteFunc(slices.Clone(files), func(f resolve.CheckedFile) bool { return !f.Passed }); len(files) < 2 {
+func (pr *Printer) printClosest(files []filecheck.CheckedFile) {
+	if files = slices.DeleteFunc(slices.Clone(files), func(f filecheck.CheckedFile) bool { return !f.Passed }); len(files) < 2 {
 		return
 	}
-	slices.SortStableFunc(files, func(a, b resolve.CheckedFile) int { return cmp.Compare(a.Short.KL.Value, b.Short.KL.Value) })
+	slices.SortStableFunc(files, func(a, b filecheck.CheckedFile) int { return cmp.Compare(a.Short.KL.Value, b.Short.KL.Value) })
 	if a, b := files[0], files[1]; objective.Ranks(a.Short.KL, b.Short.KL) {
 		pr.Printf("\n%s is closest to the original, with a KL divergence of %s; %s has %s\n", a.Path, ui.Small(a.Short.KL.Value), b.Path, ui.Small(b.Short.KL.Value))
 	} else {

@@ -8,12 +8,12 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"regexp"
 	"strings"
 
 	"go.temporal.io/api/serviceerror"
 	"golang.org/x/term"
 
+	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -56,14 +56,8 @@ func (con *Console) PrintJSON(v any) error {
 	return err
 }
 
-// OneLine returns the error's text without line breaks.
-func OneLine(err error) string {
-	text := strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), "\n", "; ")), " ")
-	return packageName.ReplaceAllString(text, "$1")
-}
-
-// packageName matches the packages that errors begin with, which say nothing to users.
-var packageName = regexp.MustCompile(`(^|: )(?:(?:evalworker|builder|speed|writer|space|workflows|devserver|search|export|bank|durable|hub|jobs|lease|report|drafts|evaluator): )+|^(?:model|store): `)
+// OneLine is [fault.OneLine].
+func OneLine(err error) string { return fault.OneLine(err) }
 
 // IsTerminal reports whether w is a terminal.
 func IsTerminal(w io.Writer) bool {
@@ -85,11 +79,16 @@ func (con *Console) PrintUpdate(id, what string, control payload.Control, err er
 
 // Step does a piece of work with a progress bar.
 func (con *Console) Step(label string, do func(report payload.Reporter) error) error {
+	return con.NotedStep(label, "", do)
+}
+
+// NotedStep is like [Console.Step], and shows a note when the work is done.
+func (con *Console) NotedStep(label, note string, do func(report payload.Reporter) error) error {
 	bar := con.NewProgress()
 	defer bar.Close()
 	err := do(bar.Reporter(label))
 	if err == nil {
-		bar.Finish(label, "")
+		bar.Finish(label, note)
 	}
 	return err
 }

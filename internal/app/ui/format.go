@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/objective"
 )
 
@@ -126,15 +127,7 @@ func ShortDuration(d time.Duration) string {
 }
 
 // Megabytes formats a number of bytes in decimal kilobytes, megabytes or gigabytes.
-func Megabytes(n int64) string {
-	switch {
-	case n < 1e6:
-		return fmt.Sprintf("%.1f kB", float64(n)/1e3)
-	case n < 1e9:
-		return fmt.Sprintf("%.2f MB", float64(n)/1e6)
-	}
-	return fmt.Sprintf("%.2f GB", float64(n)/1e9)
-}
+func Megabytes(n int64) string { return machine.SizeText(n) }
 
 // AtMost returns a size as people write it, rounded down.
 func AtMost(bytes int64) string {
