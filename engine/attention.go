@@ -39,6 +39,9 @@ func (m *Model) loadAttention(ck *model.Checkpoint, of model.Branch) (_ *attenti
 	if a.window > 0 {
 		a.rotary = m.rotaries[1]
 	}
+	if !c.Rotates(of.Block) {
+		a.rotary = &rotary{scale: a.rotary.scale, still: true}
+	}
 	if c.ValueNorm {
 		a.valueNorm = &norm{weight: ones(nil, a.dim), eps: float32(c.NormEps)}
 	}

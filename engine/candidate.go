@@ -116,7 +116,7 @@ func (m *Model) plan(c model.Variant) (plan, error) {
 
 // shape returns the configuration with the widths of a candidate. A listed model has only its own.
 func (m *Model) shape(c model.Variant) (model.Config, error) {
-	if !m.config.Listed() {
+	if !m.config.GGUFLayout() {
 		return m.config.Narrowed(c)
 	}
 	for _, br := range m.branches {

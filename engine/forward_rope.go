@@ -17,7 +17,7 @@ type rotary struct {
 	inv      []float32 // [HeadDim/2] angle of a pair per position
 	cos, sin []float32 // [positions x HeadDim/2]
 	scale    float32   // factor of the scores
-	still    bool      // positions have embeddings, and nothing is rotated
+	still    bool      // nothing is rotated
 	head     int       // elements of a head, of which the first 2·len(inv) are rotated
 	paired   bool      // see model.Config.PairedHeads
 	factor   float32   // of the tables, and so of queries and keys: see model.Config.RopeAttention

@@ -133,7 +133,7 @@ func (m *Model) Gradient(ctx context.Context, windows [][]int32, c model.Variant
 	if g.want = want; want == nil {
 		g.want = func(string) bool { return true }
 	}
-	if selected := g.want; m.config.Listed() {
+	if selected := g.want; m.config.GGUFLayout() {
 		g.want = func(name string) bool { return m.units[name] && selected(name) }
 	}
 	g.b = m.layout(windows, span{0, len(windows)})

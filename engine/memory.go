@@ -1,6 +1,8 @@
 package engine
 
-import "github.com/paretopress/paretopress/model"
+import (
+	"github.com/paretopress/paretopress/model"
+)
 
 // A model keeps its buffers from one call to the next, so that a search allocates next to nothing.
 // For 8 billion weights the buffers of the forward pass take 1 GB and the buffers of the backward
@@ -43,7 +45,6 @@ func (m *Model) beginForward() {
 func GradientBytes(c model.Config, tokens int, n Numerics) int64 {
 	var weights [maxModules]int64
 	widest := 0
-	c, _ = c.Structure()
 	branches := c.Branches()
 	for _, br := range branches {
 		if br.Kind == model.KindExperts { // no decoded weights, but six matrices with a row for each chosen expert

@@ -105,9 +105,8 @@ func Load(ck *model.Checkpoint, o Options) (*Model, error) {
 	if o.Threads == 0 {
 		o.Threads = runtime.GOMAXPROCS(0)
 	}
-	structure, _ := ck.Config().Structure()
 	m := &Model{
-		config:   structure,
+		config:   ck.Config(),
 		numerics: o.Numerics,
 		threads:  o.Threads,
 		pool:     workpool.NewPool(o.Threads),
@@ -139,7 +138,7 @@ func Load(ck *model.Checkpoint, o Options) (*Model, error) {
 // and memory are reused, so a training that changes every weight needs no new model for each step.
 // After an error the model can only be closed.
 func (m *Model) Reload(ck *model.Checkpoint) error {
-	if structure, _ := ck.Config().Structure(); !reflect.DeepEqual(structure, m.config) {
+	if !reflect.DeepEqual(ck.Config(), m.config) {
 		return fmt.Errorf("engine: a model is reloaded from a checkpoint of another configuration")
 	}
 	m.decoded.clear()
@@ -149,7 +148,7 @@ func (m *Model) Reload(ck *model.Checkpoint) error {
 }
 
 func (m *Model) load(ck *model.Checkpoint) error {
-	c, _ := ck.Config().Structure()
+	c := ck.Config()
 	embedding, err := tensor(ck, c.EmbeddingUnit(), c.Vocab, c.Hidden)
 	if err != nil {
 		return err
@@ -228,7 +227,7 @@ func (m *Model) loadBranch(ck *model.Checkpoint, of model.Branch) (_ *branch, er
 		}
 		l := &linear{name: module.Name, role: module.Role, rows: module.Rows, cols: module.Cols, stack: module.Count > 1, dense: t.Weights()}
 		if c.HasBias(module.Role) {
-			if l.bias, err = vector(ck, module.Name+".bias", module.Rows); err != nil {
+			if l.bias, err = vector(ck, model.BiasOf(module.Name), module.Rows); err != nil {
 				return nil, err
 			}
 		}
@@ -329,14 +328,7 @@ func vector(ck *model.Checkpoint, name string, n int) ([]float32, error) {
 }
 
 // Config returns the model's configuration.
-func (m *Model) Config() model.Config {
-	if !m.config.Listed() {
-		return m.config
-	}
-	c := m.checkpoint.Config() // without the branches that only the engine needs
-	c.Vocab = m.config.Vocab
-	return c
-}
+func (m *Model) Config() model.Config { return m.config }
 
 // Numerics returns the model's arithmetic.
 func (m *Model) Numerics() Numerics { return m.numerics }
@@ -350,7 +342,4 @@ func (m *Model) Close() {
 
 // Supports reports whether [Load] takes models of a configuration, forward and backward. Package
 // model describes more: some only well enough to convert and to round them.
-func Supports(c model.Config) bool {
-	_, known := c.Structure()
-	return known
-}
+func Supports(c model.Config) bool { return !c.Listed() }

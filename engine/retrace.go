@@ -46,7 +46,6 @@ const retraceTokens = 2048
 
 // StreamBytes returns the size of the [Streams] of so many tokens.
 func StreamBytes(c model.Config, tokens int64) int64 {
-	c, _ = c.Structure()
 	return 2 * 4 * int64(c.Hidden+carriesOf(c).width) * tokens
 }
 

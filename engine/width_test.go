@@ -338,7 +338,7 @@ func TestDeciWidthsHostile(t *testing.T) {
 		{"feed_forward_length", []int32{9, 80, 1 << 30}, "feed-forward size"},
 		{"feed_forward_length", uint32(80), "layers.0.mlp"},
 		{"feed_forward_length", []int32{9, 80, 47, 47}, "4 numbers for 3 layers"},
-		{"block_count", uint32(1 << 31), "number of layers"},
+		{"block_count", uint32(1 << 31), "block_count is"},
 	} {
 		g := deciNarrowed()
 		g.Set("deci."+test.key, test.value)

@@ -87,7 +87,7 @@ func GGUF(path string, ck *model.Checkpoint, cand model.Variant, o GGUFOptions) 
 	if err != nil {
 		return GGUFResult{}, err
 	}
-	if ck.Config().Listed() { // its types and its parts are settled
+	if ck.Config().GGUFLayout() { // its types and its parts are settled
 		return createAll(path, parts, o.Progress)
 	}
 	f := parts[0]
@@ -108,7 +108,7 @@ func GGUF(path string, ck *model.Checkpoint, cand model.Variant, o GGUFOptions) 
 
 // layOut lays out the files of a candidate. Unless the model is listed, that is one file.
 func layOut(ck *model.Checkpoint, cand model.Variant, o GGUFOptions) ([]*file, error) {
-	if ck.Config().Listed() {
+	if ck.Config().GGUFLayout() {
 		return sourceParts(ck, replacements(cand), o)
 	}
 	f, err := plan(ck, cand, o)

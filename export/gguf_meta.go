@@ -106,7 +106,7 @@ func (f *file) convertKeys(ck *model.Checkpoint, name string) error {
 		f.meta.Set("general.name", name)
 		setGiven(&f.meta, OriginOf(ck, "").licenseKeys()) // like the name, no part of the sizes that a search counts
 	}
-	if ck.Config().Listed() {
+	if ck.Config().GGUFLayout() {
 		f.meta = append(f.meta, without(ck.Parts()[0].Metadata, "general.")...)
 	} else {
 		f.config.WriteGGUF(&f.meta, f.arch)

@@ -74,6 +74,9 @@ func sourceParts(ck *model.Checkpoint, changes map[string]change, o GGUFOptions)
 	if ck.Parts() == nil {
 		return nil, fmt.Errorf("export: the model is not a GGUF file")
 	}
+	if err := ck.Config().CheckGGUF(); err != nil {
+		return nil, fmt.Errorf("export: %w: write a Hugging Face checkpoint", err)
+	}
 	units := map[string]string{} // by tensor
 	for _, m := range ck.Config().Matrices() {
 		units[m.Tensor] = m.Name

@@ -194,7 +194,7 @@ func newHFExport(ck *model.Checkpoint, cand model.Variant, o HFOptions) (*hfExpo
 	o.Runtime = cmp.Or(o.Runtime, RuntimeTransformers)
 	o.ShardBytes = cmp.Or(o.ShardBytes, defaultShard)
 	switch {
-	case ck.Config().Listed():
+	case ck.Config().GGUFLayout():
 		return nil, fmt.Errorf("%s can only be exported as GGUF or for MLX: use --format gguf or mlx", ck.Config().Family())
 	case o.Format != FormatDense && o.Format != FormatCompressed:
 		return nil, fmt.Errorf("unknown format %q, want %s or %s", o.Format, FormatDense, FormatCompressed)

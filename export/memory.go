@@ -98,7 +98,7 @@ func MemoryOf(ck *model.Checkpoint) (Holding, error) {
 	for _, part := range ck.Parts() {
 		tensors = append(tensors, part.Tensors...)
 	}
-	if ck.Config().Listed() {
+	if ck.Config().GGUFLayout() {
 		meta = ck.Parts()[0].Metadata
 	}
 	if meta == nil {

@@ -125,7 +125,7 @@ func TestMLXRoundTrip(t *testing.T) {
 
 // unitOf returns the name of the unit that a tensor would be.
 func unitOf(ck *model.Checkpoint, tensor string) string {
-	if ck.Config().Listed() {
+	if ck.Config().GGUFLayout() {
 		return tensor
 	}
 	return strings.TrimSuffix(tensor, ".weight")

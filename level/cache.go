@@ -27,7 +27,7 @@ func ParseCacheType(name string) (CacheType, error) { return quant.ParseCacheTyp
 // nothing but names, which is enough for llama.cpp.
 func Cached(keys, values CacheType, c model.Config, peaks []model.CachePeaks) (model.Variant, error) {
 	v := model.Variant{}
-	c, known := c.Structure()
+	known := !c.Listed()
 	for _, of := range []struct {
 		unit string
 		kind CacheType

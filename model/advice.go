@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 
 	"github.com/paretopress/paretopress/internal/purpose"
 )
@@ -31,6 +32,11 @@ func withoutAdvice(err error) error {
 		return errors.Unwrap(a.error)
 	}
 	return err
+}
+
+// cause returns the text of an error without its class and without a next step.
+func cause(err error) string {
+	return strings.TrimPrefix(withoutAdvice(err).Error(), "unsupported: ")
 }
 
 // adviseMalformed adds a next step only to an error that matches [ErrMalformed].

@@ -105,6 +105,7 @@ func SubOf(unit string) Sub {
 
 // Split returns the name of the sub-block of a linear module, and its role there.
 func Split(module string) (sub string, role Role) {
+	module = strings.TrimSuffix(module, weightSuffix)
 	at := max(strings.LastIndexByte(module, '.'), 0)
 	block, part := module[:at], strings.TrimPrefix(module[at:], ".")
 	for role, name := range ggmlRoles {

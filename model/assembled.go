@@ -51,20 +51,6 @@ func (t Tensor) storedAs() packed.GGMLType {
 	return packed.BF16
 }
 
-// withRows returns the tensor whose row r is row order(r) of t.
-func (t Tensor) withRows(order func(int) int) Tensor {
-	a := assemble(t.Shape, t)
-	a.row = order
-	return a.tensor()
-}
-
-// withColumns is like withRows for columns, and for the elements of a vector.
-func (t Tensor) withColumns(order func(int) int) Tensor {
-	a := assemble(t.Shape, t)
-	a.column = order
-	return a.tensor()
-}
-
 // mapped returns a function of each number, in float32.
 func (t Tensor) mapped(change func(float32) float32) Tensor {
 	a := assemble(t.Shape, t)
@@ -161,7 +147,7 @@ func (a *assembled) ReadAt(p []byte, off int64) (n int, _ error) {
 	return n, nil
 }
 
-// StoredBytes returns the bytes that a tensor of a [Config.Listed] model has in its GGUF file, in
+// StoredBytes returns the bytes that a tensor in the [Config.GGUFLayout] has in its GGUF file, in
 // the type that [Checkpoint.Parts] gives it. It returns an error if there is no such tensor. They
 // must not be read after the checkpoint is closed.
 func (c *Checkpoint) StoredBytes(name string) (*io.SectionReader, error) {
@@ -169,7 +155,7 @@ func (c *Checkpoint) StoredBytes(name string) (*io.SectionReader, error) {
 		return nil, err
 	}
 	t, ok := c.tensors[name]
-	if !ok || !c.config.Listed() {
+	if !ok || !c.config.GGUFLayout() {
 		return nil, fmt.Errorf("model: %s: no tensor %s in a list of matrices", c.ref, name)
 	}
 	if a, ok := t.compressed.(*assembled); ok {

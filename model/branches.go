@@ -22,6 +22,24 @@ type Module struct {
 // stream.
 func (m Module) Last() bool { return m.Role.Last() }
 
+// Shape returns the dimensions of the module's tensor: rows and columns, of a stack after the
+// number of its matrices.
+func (m Module) Shape() []int {
+	if m.Count > 1 {
+		return []int{m.Count, m.Rows / m.Count, m.Cols}
+	}
+	return []int{m.Rows, m.Cols}
+}
+
+// ActiveWeights returns how many weights of a module a token is multiplied by.
+func (c Config) ActiveWeights(m Module) int64 {
+	n := int64(m.Rows) * int64(m.Cols)
+	if m.Count > 1 && m.Count == c.Experts.Count {
+		return n / int64(m.Count) * int64(c.Experts.Used)
+	}
+	return n
+}
+
 // Branch is a part of a block: it reads the residual stream through a norm, and its output is added
 // to the residual stream.
 type Branch struct {
@@ -74,61 +92,40 @@ func (c Config) Roles(sub Sub) []Role {
 func (c Config) SubBlock(block int, sub Sub) string { return c.name(block, ggmlSubs[sub]) }
 
 // Branches lists the branches of all blocks in forward order, without those that the model lacks.
-func (c Config) Branches() []Branch {
-	if c.Listed() && (!c.listed.structured || c.listed.branches != nil) {
-		return slices.Clone(c.listed.branches)
-	}
-	out := make([]Branch, 0, 2*c.Layers)
+func (c Config) Branches() (all []Branch) {
 	for b := range c.Layers {
-		for _, sub := range Subs {
-			if c.Has(b, sub) {
-				out = append(out, c.branch(b, sub))
-			}
-		}
+		all = append(all, c.branchesOf(b)...)
 	}
-	return out
+	return all
 }
 
-// branch describes a branch of a block.
-func (c Config) branch(b int, sub Sub) Branch {
-	br := Branch{Name: c.SubBlock(b, sub), Block: b, Sub: sub, Norm: c.name(b, ggmlNorms[sub])}
-	if sub == Attention && c.QKNorm {
-		br.QNorm, br.KNorm = c.name(b, "attn_q_norm"), c.name(b, "attn_k_norm")
-	}
-	if c.NormAfter {
-		br.After = c.name(b, ggmlAfter[sub])
-	}
-	input := ""
-	for _, role := range c.Roles(sub) {
-		m := Module{Name: c.name(b, ggmlRoles[role]), Tensor: ggml.of(b, ggmlRoles[role]) + weightSuffix, Part: br.Name, Block: b, Role: role, Count: 1}
-		if input == "" || role.Last() {
-			input = m.Name
-		}
-		m.Input = input
-		m.Rows, m.Cols = c.Shape(role, c.Width(b))
-		br.Modules = append(br.Modules, m)
-	}
+// branchesOf lists the branches that a block has.
+func (c Config) branchesOf(b int) []Branch {
 	if c.Listed() {
-		c.restructure(&br)
+		return nil
 	}
-	return br
+	return slices.DeleteFunc(c.family().block(c, b), func(br Branch) bool { return !c.Has(b, br.Sub) })
 }
 
-// Modules lists the linear modules of all blocks in forward order. It excludes the embedding and
-// the head.
+// Modules lists the linear modules of all blocks, in the order of [Config.Matrices]. It excludes the
+// embedding and the head.
 func (c Config) Modules() []Module {
-	var out []Module
-	if c.Listed() && !c.listed.structured {
-		for _, m := range c.listed.matrices {
-			if c.Inside(m) {
-				out = append(out, m)
-			}
-		}
+	if c.table == nil {
+		return c.BranchModules()
+	}
+	return slices.DeleteFunc(c.Matrices(), func(m Module) bool { return !c.Inside(m) })
+}
+
+// BranchModules lists the modules that the engine computes, in forward order: unlike
+// [Config.Modules], without the [Config.Idle] ones. Of a [Config.Listed] model it lists all.
+func (c Config) BranchModules() (all []Module) {
+	if c.Listed() {
+		return c.Modules()
 	}
 	for _, br := range c.Branches() {
-		out = append(out, br.Modules...)
+		all = append(all, br.Modules...)
 	}
-	return out
+	return all
 }
 
 // Inside reports whether a matrix is in a block, and not the embedding, the head or another outside
@@ -137,7 +134,7 @@ func (c Config) Inside(m Module) bool { return m.Block >= 0 && m.Block < c.Layer
 
 // EmbeddingUnit returns the name of the embeddings of tokens, which are also the head if the two are
 // tied.
-func (c Config) EmbeddingUnit() string { return c.outside(ggmlEmbedding) }
+func (c Config) EmbeddingUnit() string { return c.unit(-1, ggmlEmbedding) }
 
 // HeadUnit returns the name of the unit that is multiplied by the last hidden state: the head or,
 // if it has no weights of its own, the embeddings.
@@ -149,23 +146,15 @@ func (c Config) HeadUnit() string {
 }
 
 // OwnHeadUnit returns the name of a head with weights of its own, which the model need not have.
-func (c Config) OwnHeadUnit() string { return c.outside(ggmlHead) }
-
-// outside returns the name of a unit outside the blocks.
-func (c Config) outside(part string) string {
-	if c.Listed() {
-		return part + weightSuffix
-	}
-	return c.name(-1, part)
-}
+func (c Config) OwnHeadUnit() string { return c.unit(-1, ggmlHead) }
 
 // Matrices lists the matrices that can have a level: the linear modules and, without a role, the
 // embedding and an untied head. An embedding that is only looked up has block -1, because it has no
 // input to calibrate with. The matrix that is multiplied by the last hidden state has the number of
-// blocks as its block.
+// blocks as its block. They are in the order of [Config.Tensors].
 func (c Config) Matrices() []Module {
-	if c.Listed() {
-		return slices.Clone(c.listed.matrices)
+	if c.table != nil {
+		return c.tableMatrices()
 	}
 	outside := func(name, tensor string, block int) Module {
 		return Module{Name: name, Tensor: tensor + weightSuffix, Input: name, Block: block, Rows: c.Vocab, Cols: c.Hidden, Count: 1}

@@ -45,8 +45,8 @@ type Checkpoint struct {
 
 	mainFilesOnly bool // An MTP head in a file of its own is not read: see ForDigest.
 
-	converted  *converter  // that has made the tensors of a folder's; nil: none has
-	generation *Generation // replaces what the files say; nil: nothing does
+	stored     map[string]Tensor // a Hugging Face checkpoint's tensors by its own names
+	generation *Generation       // replaces what the files say; nil: nothing does
 
 	tokenizer  func() (*tokenizer.Tokenizer, error)
 	vocabulary func() (*tokenizer.Vocabulary, error)
@@ -86,10 +86,8 @@ func (s source) read(name string) ([]byte, error) {
 // [ErrUnsupported]. Embedding models, rerankers, classifiers and non-causal models are unsupported.
 func Open(ref string) (*Checkpoint, error) { return open(ref, false) }
 
-// OpenAny is like [Open], and also opens models whose configuration has the list of their matrices
-// and little else (see [Config.Listed]): a GGUF file of any architecture, and a folder of
-// granitemoe, mixtral, qwen3_moe, qwen3_5, qwen3_5_moe or gemma4. Such a folder has the tensors of
-// the file that llama.cpp's converter writes of it.
+// OpenAny is like [Open], and also opens a GGUF file that fits no family, as the list of its
+// matrices: see [Config.Listed].
 func OpenAny(ref string) (*Checkpoint, error) { return open(ref, true) }
 
 // whoTakesListed ends the refusal of a model that only [OpenAny] opens.
@@ -110,7 +108,7 @@ func open(ref string, any bool) (*Checkpoint, error) {
 		return nil, fmt.Errorf("model %s: %w", ref, err)
 	}
 	if info.IsDir() {
-		return openFolder(func(name string) (*file, error) { return mapFile(filepath.Join(ref, name)) }, globIn(os.DirFS(ref)), ref, any)
+		return openFolder(func(name string) (*file, error) { return mapFile(filepath.Join(ref, name)) }, globIn(os.DirFS(ref)), ref)
 	}
 	f, err := mapFile(ref)
 	if err != nil {
@@ -138,7 +136,7 @@ func OpenFS(fsys fs.FS, ref string) (*Checkpoint, error) {
 			return nil, err
 		}
 		return &file{name: ref + "/" + name, data: data}, nil
-	}, globIn(fsys), ref, false)
+	}, globIn(fsys), ref)
 }
 
 func (f *file) release() error {
@@ -161,32 +159,6 @@ func release(files []*file) error {
 type stored interface {
 	Tokenizer() (*tokenizer.Tokenizer, error)
 	Vocabulary() (*tokenizer.Vocabulary, error)
-}
-
-// finish checks that the tensors required by the configuration exist, and prepares the checkpoint.
-func (c *Checkpoint) finish(stored stored) error {
-	for _, want := range c.config.Tensors() {
-		t, ok := c.tensors[want.Name]
-		switch {
-		case !ok && c.folder != nil:
-			return missingIn(c.tensors, want.Name, want.Name == c.config.OwnHeadUnit()+weightSuffix)
-		case !ok:
-			return fault.Malformed("tensor %s is missing", want.Name)
-		case !t.decodable() && c.folder != nil: // before the shape, which packing changes
-			return advise(fault.Unsupported("tensor %s is of type %s", want.Name, t.Type), giveOriginal)
-		case !slices.Equal(t.Shape, want.Shape) && c.folder != nil:
-			return misshapenIn(t, want.Shape, want.Name == c.config.EmbeddingUnit()+weightSuffix)
-		case !slices.Equal(t.Shape, want.Shape):
-			return misshapen(t, want.Shape)
-		case !t.decodable():
-			return fault.Unsupported("tensor %s is of type %s", want.Name, t.Type)
-		}
-	}
-	if err := c.checkUnread(); err != nil {
-		return err
-	}
-	c.prepare(stored)
-	return nil
 }
 
 // prepare sets up what is computed on first use, for the tensors that the checkpoint has.

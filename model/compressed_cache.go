@@ -34,7 +34,7 @@ func (c *Checkpoint) CachePeaks() []CachePeaks { return c.cache }
 func (c *Checkpoint) takeCache() error {
 	c.cache = make([]CachePeaks, c.config.Layers)
 	for i := range c.cache {
-		of := c.config.SubBlock(i, Attention)
+		of := SubBlock(i, Attention)
 		for end, to := range map[string]*[]float32{".k": &c.cache[i].Keys, ".v": &c.cache[i].Values, ".q": nil} {
 			name, scale := of+end+"_scale", []float32{1}
 			if t, ok := c.tensors[name]; ok {

@@ -3,7 +3,6 @@ package model
 import (
 	"encoding/binary"
 	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 
@@ -190,12 +189,11 @@ func (c *Checkpoint) remove(name string) Tensor {
 
 // plain reports whether the files have every tensor of the model as floating-point numbers.
 func (c *Checkpoint) plain() bool {
-	if c.config.Listed() { // whose tensors have other names than the stored ones
-		return !slices.ContainsFunc(slices.Collect(maps.Values(c.tensors)), func(t Tensor) bool { return !t.kind.Known() })
-	}
-	return !slices.ContainsFunc(c.config.Tensors(), func(want TensorSpec) bool {
-		t, ok := c.tensors[want.Name]
-		return !ok || !t.kind.Known() || !slices.Equal(t.Shape, want.Shape)
+	v := converter{Config: c.config, stored: c.tensors}
+	return !slices.ContainsFunc(v.required(), func(want TensorSpec) bool {
+		r, _ := v.find(want.Name)
+		_, err := v.take(want, r)
+		return err != nil && !r.buffer
 	})
 }
 

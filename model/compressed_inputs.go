@@ -32,7 +32,9 @@ func (i *inputsJSON) format() string {
 // RoundedInputs returns the format, int8 or fp8, to which the model's runtime rounds the inputs of a
 // linear module, each token with a scale of its own; "" if it does not. Scales that are stored with
 // the model are ignored.
-func (c *Checkpoint) RoundedInputs(module string) string { return c.inputs[module] }
+func (c *Checkpoint) RoundedInputs(module string) string {
+	return c.inputs[strings.TrimSuffix(c.config.FolderTensor(WeightOf(module)).Name, weightSuffix)]
+}
 
 // findInputs finds the formats of the inputs of compressed modules, if any are rounded. Groups name
 // their modules, match them by a regular expression after "re:", or have all that no other group has.

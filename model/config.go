@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 
@@ -72,9 +73,20 @@ type Config struct {
 	// FFN are then the maxima. nil: all blocks have these. See SetWidths.
 	Widths []Width
 
-	Experts Experts // of a Listed model; zero: it has none
+	Experts      Experts // zero: the model has none
+	ExpertFFN    int     // width of an expert; FFN may then be 0
+	FusedExperts bool    // gate and up of the experts are one stack
 
-	listed *listed // nil unless Listed
+	Unrotated      []bool // which layers have no rotary positions; nil: all have them
+	RopeSections   []int  // pairs of a head for each axis of a picture; without effect on text
+	SharedKVLayers int    // number of last layers that reuse the keys and values of an earlier one
+	KeysAreValues  bool   // layers with full attention have one matrix for keys and values
+	PerLayerDim    int    // width of each block's own embedding of a token; 0: there is none
+	LayerScale     bool   // each block multiplies the residual stream by a number
+	MTPLayers      int    // number of last layers that are MTP heads; their sub-blocks are Absent
+
+	fullInterval int    // Qwen3.5's full_attention_interval, which DeltaNet.Blocks overrides
+	table        *table // see GGUFLayout
 }
 
 // Summary describes a model that is called name for people, as "SmolLM2-135M llama 134.5 M
@@ -132,6 +144,11 @@ func (c Config) Window(block int) int {
 	return c.SlidingWindow
 }
 
+// Rotates reports whether the attention of a block has rotary positions.
+func (c Config) Rotates(block int) bool {
+	return !c.LearnedPositions && (c.Unrotated == nil || !c.Unrotated[block])
+}
+
 // HeadDimOf returns the width of a head of attention in the block.
 func (c Config) HeadDimOf(block int) int {
 	if c.LocalHeadDim > 0 && c.Window(block) > 0 {
@@ -148,55 +165,6 @@ const (
 	SiLU Activation = iota // x/(1+e^-x)
 	GELU                   // x·Φ(x), with tanh in place of the normal distribution
 )
-
-// TensorSpec is the name and shape of a tensor that a Config requires.
-type TensorSpec struct {
-	Name  string // such as model.layers.0.self_attn.q_proj.weight
-	Shape []int  // [rows, cols] of a matrix, one number for a vector
-}
-
-// Tensors lists every tensor of the model in forward order: the embedding, the norms, modules and
-// biases of each block, the last norm, and an untied head. The tensors of a [Config.Listed] model
-// are in the order of its file.
-func (c Config) Tensors() []TensorSpec {
-	if c.Listed() {
-		return c.listed.tensors
-	}
-	var list []TensorSpec
-	add := func(name string, shape ...int) { list = append(list, TensorSpec{name, shape}) }
-	norm := func(name string) {
-		add(name+".weight", c.Hidden)
-		if c.LayerNorm {
-			add(name+".bias", c.Hidden)
-		}
-	}
-	add(c.EmbeddingUnit()+".weight", c.Vocab, c.Hidden)
-	if c.LearnedPositions {
-		add(c.PositionTensor(), c.MaxPositions, c.Hidden)
-	}
-	for _, br := range c.Branches() {
-		norm(br.Norm)
-		for _, m := range br.Modules {
-			add(m.Name+".weight", m.Rows, m.Cols)
-			if c.HasBias(m.Role) {
-				add(m.Name+".bias", m.Rows)
-			}
-		}
-		for _, name := range []string{br.QNorm, br.KNorm} {
-			if name != "" {
-				add(name+".weight", c.HeadDim)
-			}
-		}
-		if br.After != "" {
-			norm(br.After)
-		}
-	}
-	norm(c.LastNorm())
-	if !c.TieEmbeddings {
-		add(c.HeadUnit()+".weight", c.Vocab, c.Hidden)
-	}
-	return list
-}
 
 // Limits on the numbers of a Config: far above any existing model, and low enough that no product
 // of two of them overflows and no list of layers exhausts memory.
@@ -217,7 +185,7 @@ func (c Config) check() error {
 		{"number of attention heads", c.Heads, maxWidth},
 		{"number of key-value heads", c.KVHeads, maxWidth},
 		{"head dimension", c.HeadDim, maxWidth},
-		{"feed-forward size", c.FFN, maxWidth},
+		{"feed-forward size", cmp.Or(c.FFN, c.ExpertFFN), maxWidth},
 		{"vocabulary size", c.Vocab, maxVocab},
 		{"number of positions", c.MaxPositions, math.MaxInt32},
 	} {

@@ -21,7 +21,7 @@ import (
 
 func openConverted(t *testing.T, c *modeltest.Converted) *Checkpoint {
 	t.Helper()
-	ck, err := OpenAny(c.Folder(t))
+	ck, err := Open(c.Folder(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,9 +102,6 @@ func TestConvertedFromConfigAlone(t *testing.T) {
 		if want := c.Config["vision_config"] != nil; ck.Pictures() != want {
 			t.Errorf("%s: pictures: %t", name, !want)
 		}
-		if _, err := Open(c.Folder(t)); !errors.Is(err, ErrUnsupported) {
-			t.Errorf("%s: Open: %v", name, err)
-		}
 	}
 }
 
@@ -134,12 +131,12 @@ func TestConvertedRefusals(t *testing.T) {
 		{"qwen3_moe", "lm_head.weight", nil, "set tie_word_embeddings"},
 		{"qwen3_moe", "norm_topk_prob", false, "norm_topk_prob"},
 		{"qwen3_moe", "mlp_only_layers", []int{0}, "layers without experts"},
-		{"qwen3_moe", "num_hidden_layers", 1, "the file has more layers"},
-		{"qwen3_moe", "num_experts_per_tok", 5, "experts per token is 5"},
+		{"qwen3_moe", "num_hidden_layers", 1, "the file has 2 layers"},
+		{"qwen3_moe", "num_experts_per_tok", 5, "num_experts_per_tok is 5"},
 		{"qwen3_moe", "architectures", []string{"Qwen3MoeForSequenceClassification"}, "a classifier"},
 		{"mixtral", "partial_rotary_factor", 0.5, "partial_rotary_factor"},
 		{"mixtral", "hidden_act", "gelu", "hidden_act"},
-		{"granitemoe", "num_local_experts", 3, "want [3 64]"},
+		{"granitemoe", "num_local_experts", 3, "want [3 192 64]"},
 		{"granitemoe", "attention_multiplier", "large", "attention_multiplier"},
 		{"qwen3_5", "linear_num_value_heads", 5, "not a multiple"},
 		{"qwen3_5", "linear_num_key_heads", 0, "linear_num_key_heads is 0"},

@@ -23,6 +23,7 @@
 // Units and tensors of the Llama family have Hugging Face's names, and all other families use
 // ggml's: the same model has the same units whatever file it comes from.
 //
-// To add an architecture, write a file like qwen3.go or gemma3.go, and golden scores. One that is
-// only converted needs a file like qwen3_moe.go.
+// To add a family, describe it in a file like smollm3.go, and add it to the list in family.go.
 package model
+
+import ()

@@ -12,7 +12,7 @@ func (c *Checkpoint) ForDigest(digest string) (*Checkpoint, bool) {
 	if c.folder == nil || c.open() != nil {
 		return nil, false
 	}
-	view, err := (&Checkpoint{ref: c.ref, folder: c.lend, glob: c.glob, mainFilesOnly: true}).readFolder(true)
+	view, err := (&Checkpoint{ref: c.ref, folder: c.lend, glob: c.glob, mainFilesOnly: true}).readFolder()
 	if err != nil {
 		return nil, false
 	}

@@ -2,81 +2,104 @@ package model
 
 import (
 	"cmp"
-	"strings"
+	"slices"
 
-	"github.com/paretopress/paretopress/internal/ordered"
+	"github.com/paretopress/paretopress/model/gguf"
 )
 
-// families lists the architectures whose structure is known, each defined in a file of its own. See
-// conversions for others.
-var families = []*family{&llama, &mistral, &qwen2, &qwen3, &gpt2, &gemma3}
+// families lists the model families, each of which is described in its own file. It is filled in
+// init because the descriptions call methods that look up a model's family.
+var families []*family
 
-// family describes what sets the models of an architecture apart.
-type family struct {
-	name  string // model_type in config.json
-	class string // class in transformers
-	gguf  string // general.architecture in GGUF files
-	names *names // of units and tensors
-	pairs bool   // GGUF files store the rows of queries and keys in rotary pairs
-
-	qkvBias bool // q_proj, k_proj and v_proj always add a bias
-	qkNorm  bool // each head of q and k passes an RMSNorm before rotation
-
-	// Defaults of transformers for members absent from config.json.
-	kvHeads   int // 0: as many as there are query heads
-	headDim   int // 0: the hidden size divided by the number of heads
-	positions int
-
-	// Families with the members of Llama in config.json read and write those that only they have.
-	read  func(j *configJSON, c *Config) error
-	write func(c Config, o *ordered.Object) error
-	// Others read and write all of it.
-	parse func(data []byte) (Config, error)
-	json  func(c Config) (ordered.Object, error)
-
-	folder   *folder                      // names in Hugging Face folders; nil: the model's own names
-	metadata func(m *ggufMeta, c *Config) // completes a configuration read from a GGUF file; nil: nothing to do
-	// Sets keys of GGUF files that only the family has; nil: there are none.
-	keys func(c Config, set func(key string, value any))
+func init() {
+	families = []*family{
+		&llama, &mistral, &qwen2, &qwen3, &gpt2, &gemma3,
+		&graniteMoE, &mixtral, &qwen3MoE, &qwen35, &qwen35MoE, &gemma4,
+		&granite,
+		&smolLM3,
+	}
 }
 
-// familyOf returns a family by its name in config.json, or nil.
-func familyOf(name string) *family {
+// family describes an architecture once for all formats: Hugging Face checkpoints, GGUF and MLX.
+type family struct {
+	types   []string // model_type in config.json, the usual one first
+	classes []string // in transformers, the text model's first
+	gguf    string   // general.architecture
+	units   naming
+
+	// defaults has the structure that all models of the family share, and the values that
+	// transformers gives to the common parameters if config.json lacks them.
+	defaults Config
+	params   func(p *params)                    // lists the parameters, for reading and for writing
+	block    func(c Config, block int) []Branch // lists the branches of a block
+	tensors  []tensorRow                        // in the order of a converted GGUF file
+	mlx      *mlxFamily                         // nil if mlx-lm lacks the family
+
+	aliases     map[string]string // its own names for common keys of config.json; "" for none
+	blockPrefix string            // precedes a block's number in a checkpoint; "" for "model.layers."
+	layerWidths bool              // llama.cpp reads its heads and MLP width for each layer
+}
+
+// naming says what a family calls its units. Stored runs contain these names, so a family can never
+// change its naming. A new family uses tensorNames, which its GGUF files had before it was described.
+type naming int
+
+const (
+	tensorNames     naming = iota // blk.0.attn_q.weight; see Config.GGUFLayout
+	moduleNames                   // blk.0.attn_q
+	checkpointNames               // model.layers.0.self_attn.q_proj
+)
+
+// arch returns [Config.Arch] for the family's models.
+func (f *family) arch() string {
+	if f.units == tensorNames {
+		return f.gguf
+	}
+	return f.types[0]
+}
+
+// textType returns the model_type of a checkpoint that has no vision or audio encoder.
+func (f *family) textType() string {
+	if text := f.types[0] + "_text"; slices.Contains(f.types, text) {
+		return text
+	}
+	return f.types[0]
+}
+
+// findFamily returns the first family that matches, or nil. Llama and Mixtral share a name, so for a
+// model with experts it prefers a family that has them.
+func findFamily(experts bool, matches func(*family) bool) (found *family) {
 	for _, f := range families {
-		if f.name == name {
-			return f
+		if matches(f) && (found == nil || experts && f.defaults.Experts.Count > 0) {
+			found = f
 		}
 	}
-	return nil
+	return found
 }
 
-// family returns the family of a model, or the Llama family if it names no architecture.
-func (c Config) family() *family { return cmp.Or(familyOf(c.Arch), &llama) }
+// familyOf returns the family with a model_type, or nil.
+func familyOf(modelType string) *family {
+	return findFamily(false, func(f *family) bool { return slices.Contains(f.types, modelType) })
+}
 
-// ggufFamily returns a family by the architecture in a GGUF file, or nil.
-func ggufFamily(arch string) *family {
+// ggufFamily returns the family of a GGUF file, or nil.
+func ggufFamily(g *gguf.File) *family {
+	arch := g.Metadata.String("general.architecture")
 	if arch == GGUFDeci {
 		return &llama
 	}
-	for _, f := range families {
-		if f.gguf == arch {
-			return f
-		}
-	}
-	return nil
+	return findFamily(most(g, arch+".expert_count") > 0, func(f *family) bool { return f.gguf == arch })
 }
 
-// familyNames lists the families, and then those of more, for error messages.
-func familyNames(more ...*conversion) string {
-	var names []string
-	for _, f := range families {
-		names = append(names, f.name)
-	}
-	for _, f := range more {
-		names = append(names, f.names[0])
-	}
-	return strings.Join(names, ", ")
+// family returns the family of a model. A configuration that names none is a Llama.
+func (c Config) family() *family {
+	return cmp.Or(findFamily(c.Experts.Count > 0, func(f *family) bool { return f.arch() == c.Arch }), families[0])
 }
 
 // Families returns the model_type of every family whose Hugging Face checkpoints can be opened.
-func Families() []string { return strings.Split(familyNames(conversions...), ", ") }
+func Families() (types []string) {
+	for _, f := range families {
+		types = append(types, f.types[0])
+	}
+	return types
+}

@@ -1,7 +1,6 @@
 package model
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"sync"
@@ -70,11 +69,7 @@ func (c *Checkpoint) storedTensors() (list []Tensor) {
 	}
 	for _, spec := range c.config.Tensors() {
 		t := c.tensors[spec.Name]
-		if c.converted != nil {
-			t.Name = cmp.Or(c.converted.origins[spec.Name].Name, spec.Name)
-		} else {
-			t.Name = c.config.FolderTensor(spec.Name).Name
-		}
+		t.Name = c.config.FolderTensor(spec.Name).Name
 		list = append(list, t)
 	}
 	return list

@@ -73,13 +73,12 @@ func (f Fold) Digest(source string) string {
 
 // Foldable returns the norms that can take scales, each with the names of all tensors that read its
 // output. The last norm is among them only before a head with weights of its own: those of a tied
-// head are the embeddings too, and a listed model may have a second norm before its head.
+// head are the embeddings too, and in the GGUF layout an MTP head may read the same matrix.
 func (c Config) Foldable() map[string][]string {
 	all := map[string][]string{}
-	if !c.TieEmbeddings && !c.Listed() {
+	if !c.TieEmbeddings && !c.GGUFLayout() {
 		all[c.LastNorm()] = []string{c.HeadUnit()}
 	}
-	c, _ = c.Structure()
 	for _, br := range c.Branches() {
 		if br.Norm == "" {
 			continue

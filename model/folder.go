@@ -14,14 +14,13 @@ import (
 	"github.com/paretopress/paretopress/model/tokenizer"
 )
 
-// openFolder opens a model in Hugging Face's layout; with listed, also one that is converted to a
-// list of matrices. Errors refer to the folder as ref.
-func openFolder(open source, glob func(pattern string) []string, ref string, listed bool) (*Checkpoint, error) {
-	return (&Checkpoint{ref: ref, folder: open, glob: glob}).readFolder(listed)
+// openFolder opens a model in Hugging Face's layout. Errors refer to the folder as ref.
+func openFolder(open source, glob func(pattern string) []string, ref string) (*Checkpoint, error) {
+	return (&Checkpoint{ref: ref, folder: open, glob: glob}).readFolder()
 }
 
 // readFolder completes a checkpoint that knows only where its files are.
-func (c *Checkpoint) readFolder(listed bool) (_ *Checkpoint, err error) {
+func (c *Checkpoint) readFolder() (_ *Checkpoint, err error) {
 	open, glob, ref := c.folder, c.glob, c.ref
 	c.tensors = map[string]Tensor{}
 	defer func() {
@@ -56,24 +55,18 @@ func (c *Checkpoint) readFolder(listed bool) (_ *Checkpoint, err error) {
 		c.pictures = declaresEncoder(settings)
 		settings, c.settings = text, text
 	}
-	var j configJSON
-	if j, c.config, err = parseConfig(settings); err != nil {
+	declared, err := readConfig(settings, nil)
+	if err != nil {
 		if !json.Valid(settings) {
 			err = advise(err, "correct the JSON, or download the file again")
 		}
 		return nil, fmt.Errorf("model: %s: %w", f.name, err)
 	}
-	if c.config.Listed() && !listed {
-		return nil, fmt.Errorf("model: %s: %w", ref, advised{fault.Unsupported("architecture %q is not supported by the built-in engine; %s", j.ModelType, whoTakesListed)})
-	}
+	c.config = declared.Config
 	if err := c.takeWeights(take, ref); err != nil {
 		return nil, err
 	}
-	family, converted := j.ModelType, conversionOf(settings)
-	if converted != nil {
-		family = converted.names[0]
-	}
-	if err := c.takeMTPFile(take, converted); err != nil {
+	if err := c.takeMTPFile(take); err != nil {
 		return nil, err
 	}
 	if err := c.unwrap(); err != nil {
@@ -82,13 +75,11 @@ func (c *Checkpoint) readFolder(listed bool) (_ *Checkpoint, err error) {
 	if err := c.arrange(settings); err != nil {
 		return nil, fmt.Errorf("model: %s: %w", ref, err)
 	}
-	tok := &tokenizer.Folder{Open: open.read, Glob: glob, Model: settings, Arch: family, Rows: c.config.Vocab}
+	tok := &tokenizer.Folder{Open: open.read, Glob: glob, Model: settings, Arch: declared.of.types[0], Rows: c.config.Vocab}
 	if tok.Files, err = takeTokenizer(take); err != nil {
 		return nil, err
 	}
-	if err := c.finish(tok); err != nil {
-		return nil, fmt.Errorf("model: %s: %w", ref, err)
-	}
+	c.prepare(tok)
 	return c, nil
 }
 
@@ -102,29 +93,47 @@ func checkPurpose(open source, ref string) error {
 
 // arrange turns the stored tensors into the model's. settings is the text model's config.json.
 func (c *Checkpoint) arrange(settings []byte) error {
-	converted := conversionOf(settings)
-	if why := c.whyNoMTP(converted); why != "" {
+	if why := c.whyNoMTP(); why != "" {
 		c.dropMTP(why)
 	}
-	mlx, err := c.unpackMLX(settings)
+	mlx, err := c.unpackMLX()
 	if err != nil {
 		return err
 	}
 	if err := c.fromMLX(); err != nil {
 		return err
 	}
-	if c.rename(); !mlx {
+	if !mlx {
 		if err := c.decompress(settings); err != nil {
 			return adviseQuantized(err)
 		}
 	}
-	if converted != nil {
-		return c.convert(converted, settings)
-	}
 	if err := c.checkLayers(); err != nil {
 		return err
 	}
+	declared := c.config.MTPLayers
+	err = c.readTensors(settings)
+	if err != nil && c.dropMTP(cause(err)) { // Pruning tools, for one, skip the head.
+		err = c.readTensors(settings)
+	}
+	if c.config.MTPLayers < declared {
+		c.noteLostMTP("config.json declares one (mtp_num_hidden_layers), but the checkpoint has no weights for it")
+	}
+	return err
+}
+
+// readTensors reads the configuration again, since the tensors decide some of it, and converts them.
+func (c *Checkpoint) readTensors(settings []byte) error {
+	p, err := readConfig(settings, c.tensors)
+	if err != nil {
+		return err
+	}
+	c.config = p.Config
 	c.decideHead()
+	if err := c.convert(); err != nil {
+		return err
+	}
+	c.lost = append(c.lost, p.warnings...)
 	return nil
 }
 

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/paretopress/paretopress/internal/fault"
 )
 
 var (
@@ -22,14 +24,13 @@ var (
 // leaveOutExtras removes tensors that the architecture has no place for, with a warning, as
 // transformers does. It fails if one of them shows that the model needs other arithmetic.
 func (c *Checkpoint) leaveOutExtras(extra []string) error {
-	if c.folder == nil { // llama.cpp ignores no tensor of a GGUF file.
-		return c.oddTensors(extra)
-	}
 	var ignored, refused []string
 	for _, name := range extra {
 		switch {
 		case c.emptyGPTQBias(name):
-		case auxiliaryTensor.MatchString(name), !computedTensor.MatchString(name) && !mtpTensor.MatchString(name):
+		case mtpTensor.MatchString(name):
+			return fault.Malformed("tensor %s is not part of a complete MTP head of this architecture", name)
+		case auxiliaryTensor.MatchString(name), !computedTensor.MatchString(name):
 			ignored = append(ignored, name)
 		default:
 			refused = append(refused, name)

@@ -49,8 +49,8 @@ func (c *Checkpoint) noteLostMTP(why string) {
 }
 
 // whyNoMTP says why no MTP head of this checkpoint can be used. It returns "" if one can.
-func (c *Checkpoint) whyNoMTP(f *conversion) string {
-	if f == nil || !f.mtp {
+func (c *Checkpoint) whyNoMTP() string {
+	if rows, _ := c.config.rowsOf("nextn.eh_proj"); rows == nil {
 		return fmt.Sprintf("llama.cpp has no such head in architecture %s", c.config.Arch)
 	}
 	if slices.ContainsFunc(slices.Collect(maps.Values(c.tensors)), writtenByMLX) {
@@ -61,7 +61,7 @@ func (c *Checkpoint) whyNoMTP(f *conversion) string {
 }
 
 // takeMTPFile reads an MTP head from a file that no index lists, such as mtp.safetensors.
-func (c *Checkpoint) takeMTPFile(take source, f *conversion) error {
+func (c *Checkpoint) takeMTPFile(take source) error {
 	if c.mainFilesOnly {
 		c.noteLostMTP("the run was started by a version that did not read the head's file, and a run with a new --name keeps it")
 		return nil
@@ -72,7 +72,7 @@ func (c *Checkpoint) takeMTPFile(take source, f *conversion) error {
 			if taken || strings.HasPrefix(filepath.Base(name), ".") || len(c.mtpTensors()) > 0 {
 				continue
 			}
-			switch why := c.whyNoMTP(f); {
+			switch why := c.whyNoMTP(); {
 			case why != "":
 				c.noteLostMTP(why)
 			case strings.Contains(name, "/"):

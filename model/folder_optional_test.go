@@ -81,7 +81,7 @@ func TestUnusableMTPIsLeftOut(t *testing.T) {
 	for cause, change := range map[string]func(){
 		"mlp.gate.weight has shape": func() { c.Shapes["mtp.layers.0.mlp.gate.weight"] = []int{9, 32} },
 		"mtp.fc.weight is missing":  func() { delete(c.Shapes, "mtp.fc.weight") },
-		"2 MTP heads":               func() { c.Shapes["mtp.layers.1.input_layernorm.weight"] = []int{32} },
+		"several MTP heads":         func() { c.Shapes["mtp.layers.1.input_layernorm.weight"] = []int{32} },
 	} {
 		c.Shapes = maps.Clone(all)
 		change()

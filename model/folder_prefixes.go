@@ -16,6 +16,8 @@ var (
 	decoderTensor = regexp.MustCompile(`^(?:layers\.|norm\.|rotary_emb\.|embed_tokens|per_layer_)`)
 	// gpt2Prefix matches whatever stands before the names of GPT-2.
 	gpt2Prefix = regexp.MustCompile(`^.*\.(transformer\.|lm_head\.)`)
+	// gpt2Bare matches its tensors if nothing does.
+	gpt2Bare = regexp.MustCompile(`^(?:h|wte|wpe|ln_f)\.`)
 )
 
 // optionalTensor reports whether a model predicts the same text without a tensor.
@@ -27,8 +29,10 @@ func optionalTensor(name string) bool {
 // the text model. Checkpoints omit, repeat and add prefixes, depending on the class that held the
 // model when it was saved. The name of the embedding shows which modules are such containers.
 func (c *Checkpoint) usualNames() func(stored string) string {
-	if c.config.Arch == gpt2.name { // "model." alone marks MLX's layout, so it must stay
-		return func(stored string) string { return gpt2Prefix.ReplaceAllString(stored, "$1") }
+	if c.config.family() == &gpt2 { // "model." alone marks MLX's layout, so it must stay
+		return func(stored string) string {
+			return gpt2Bare.ReplaceAllString(gpt2Prefix.ReplaceAllString(stored, "$1"), "transformer.$0")
+		}
 	}
 	containers := map[string]bool{"model": true, "language_model": true}
 	for name := range c.tensors {

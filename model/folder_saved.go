@@ -57,25 +57,24 @@ func (c *Checkpoint) unwrap() error {
 // checkLayers returns an error if the tensors of a folder are for another number of layers than its
 // configuration. Either of the two may be the wrong one.
 func (c *Checkpoint) checkLayers() error {
+	want := c.config.Layers - c.config.MTPLayers
 	layers, last := 0, "" // a tensor of the last layer
 	for _, name := range slices.Sorted(maps.Keys(c.tensors)) {
-		if block, ok := BlockOf(name); ok && block >= layers && !endsInAny(name, unread) {
+		block, ok := BlockOf(strings.Replace(name, c.config.blockPrefix(), ggml.block, 1))
+		if ok && block >= layers && !endsInAny(name, unread) {
 			layers, last = block+1, name
 		}
 	}
-	if layers == 0 || layers == c.config.Layers {
+	if layers == 0 || layers == want {
 		return nil
 	}
-	key := "num_hidden_layers"
-	if c.config.Arch == gpt2.name {
-		key = "n_layer"
-	}
+	key := c.config.family().jsonKey("num_hidden_layers")
 	has := "1 layer"
 	if layers > 1 {
 		has = fmt.Sprintf("%d layers", layers)
 	}
-	cause := fmt.Sprintf("%s is %d, the file has %s", key, c.config.Layers, has)
-	if layers < c.config.Layers {
+	cause := fmt.Sprintf("%s is %d, the file has %s", key, want, has)
+	if layers < want {
 		return advise(fault.Malformed("%s", cause), "set it to %d in config.json if layers were removed on purpose, or else add the weight files with the other layers", layers)
 	}
 	return advise(fault.Unsupported("%s (tensor %s)", cause, last), "set it to %d in config.json; export --config leaves layers out", layers)

@@ -1,13 +1,13 @@
 package model
 
 import (
+	"bytes"
 	"cmp"
 	"maps"
+	"math"
 	"slices"
-	"strconv"
-	"strings"
 
-	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/ordered"
 )
 
 // gemma4 is Gemma 4. Beyond Gemma 3, its layers with full attention have wider heads, late layers
@@ -15,199 +15,269 @@ import (
 // experts may run beside the MLP. Unlike Gemma 3's, its norms are stored as they are applied.
 //
 // https://huggingface.co/docs/transformers/model_doc/gemma4
-var gemma4 = conversion{
-	names:   []string{"gemma4", "gemma4_text", "gemma4_unified", "gemma4_unified_text"},
-	classes: []string{"Gemma4ForCausalLM", "Gemma4ForConditionalGeneration", "Gemma4UnifiedForCausalLM", "Gemma4UnifiedForConditionalGeneration"},
-	gguf:    "gemma4", kvHeads: 4, headDim: 256, positions: 131072, normEps: 1e-6, ropeTheta: 1e6, tied: true,
-	describe: describeGemma4,
+var gemma4 = family{
+	types:   []string{"gemma4", "gemma4_text", "gemma4_unified", "gemma4_unified_text"},
+	classes: []string{"Gemma4ForCausalLM", "Gemma4UnifiedForCausalLM"}, gguf: "gemma4", layerWidths: true,
+	defaults: Config{
+		KVHeads: 4, HeadDim: 256, MaxPositions: 131072, NormEps: 1e-6, RopeTheta: 1e6, SlidingWindow: 512, PerLayerDim: 256,
+		TieEmbeddings: true, QKNorm: true, ValueNorm: true, NormAfter: true, LayerScale: true, Activation: GELU, AttentionScale: 1,
+	},
+	aliases: map[string]string{"num_experts_per_tok": "top_k_experts"},
+	params:  gemma4Params, block: gemma4Block, tensors: gemma4Tensors,
+	mlx: &mlxFamily{experts: "experts.switch_glu", settings: func(c Config, o *ordered.Object) error {
+		return c.notInMLX(o.Get("per_layer_config") != nil, "a different number of key-value heads in layers with full attention")
+	}},
 }
 
-// gemma4JSON has the members of config.json that only this family has.
-type gemma4JSON struct {
-	Activation    string  `json:"hidden_activation"`
-	Window        int     `json:"sliding_window"`
-	Cap           float64 `json:"final_logit_softcapping"`
-	Bidirectional string  `json:"use_bidirectional_attention"`
-	PerLayer      int     `json:"hidden_size_per_layer_input"`
-	PerLayerVocab int     `json:"vocab_size_per_layer_input"`
-	KeysAreValues bool    `json:"attention_k_eq_v"` // in layers with full attention
-	Shared        int     `json:"num_kv_shared_layers"`
-	DoubleWide    bool    `json:"use_double_wide_mlp"` // in layers that share keys and values
-	Mixture       bool    `json:"enable_moe_block"`
-	ExpertsUsed   int     `json:"top_k_experts"`
-	ExpertFFN     int     `json:"expert_intermediate_size"` // an older name
-
-	// The heads of layers with full attention, in the older form and in the newer.
-	FullHeadDim int                       `json:"global_head_dim"`
-	FullKVHeads int                       `json:"num_global_key_value_heads"`
-	Layers      map[string]map[string]int `json:"per_layer_config"`
-
-	Rope *struct {
-		Full    ropeJSON `json:"full_attention"`
-		Sliding ropeJSON `json:"sliding_attention"`
-	} `json:"rope_parameters"`
+func gemma4Params(p *params) {
+	if bytes.Contains(p.json.Get("model_type"), []byte("unified")) {
+		p.SlidingWindow, p.PerLayerDim = 1024, 0
+	}
+	p.sizes()
+	p.headDim()
+	p.normEps()
+	p.ropeBase()
+	p.noBiases()
+	p.EmbeddingScale = math.Sqrt(float64(p.Hidden))
+	p.row(param{json: "head_dim", gguf: "attention.key_length_swa", value: &p.LocalHeadDim, def: p.HeadDim, min: 2, max: maxWidth})
+	p.rows([]param{
+		{gguf: "attention.value_length_swa", only: p.LocalHeadDim},
+		{json: "hidden_activation", only: "gelu_pytorch_tanh", other: "another activation"},
+		{json: "use_bidirectional_attention", only: "vision|", optional: true, other: "attention to later tokens"},
+		{json: "sliding_window", gguf: "attention.sliding_window", value: &p.SlidingWindow, min: 1, max: maxWidth},
+		{json: "num_kv_shared_layers", gguf: "attention.shared_kv_layers", value: &p.SharedKVLayers, ggufDef: 0, max: p.Layers},
+		{json: "hidden_size_per_layer_input", gguf: "embedding_length_per_layer_input", value: &p.PerLayerDim, ggufDef: 0, max: maxWidth / p.Layers},
+		{json: "final_logit_softcapping", gguf: "final_logit_softcapping", value: &p.LogitCap, null: 0.0, ggufDef: 30.0},
+		{json: "attention_k_eq_v", value: &p.KeysAreValues},
+		{json: "vocab_size_per_layer_input"},
+	})
+	if p.PerLayerDim > 0 || !p.reading() {
+		p.row(param{json: "vocab_size_per_layer_input", only: p.Vocab, def: 262144, other: "two sizes of the vocabulary"})
+	}
+	if p.inJSON() {
+		gemma4LayersJSON(p)
+	}
+	gemma4Rope(p)
+	gemma4Mixture(p)
+	if !p.inJSON() {
+		p.windowPattern()
+	}
+	if p.dir == fromGGUF {
+		full := slices.Index(p.Windowed[:p.Layers-p.SharedKVLayers], false)
+		p.KeysAreValues = full >= 0 && !p.hasTensor(ggml.of(full, "attn_v.weight"))
+		p.LayerScale = p.hasTensor("layer_output_scale.weight")
+	}
+	checkGemma4(p)
 }
 
-func describeGemma4(v *converter) {
-	j := gemma4JSON{Activation: "gelu_pytorch_tanh", Window: 512, PerLayer: 256, PerLayerVocab: 262144, FullHeadDim: 512}
-	if strings.HasPrefix(v.json.ModelType, "gemma4_unified") {
-		j.Window, j.PerLayer = 1024, 0
-	}
-	v.read(&j)
-	v.refuseIf(j.Activation != "gelu_pytorch_tanh", "hidden_activation %q", j.Activation)
-	v.refuseIf(j.Bidirectional == "all", "attention to later tokens (use_bidirectional_attention)")
-	v.refuseIf(j.PerLayer > 0 && j.PerLayerVocab != v.Vocab, "a vocab_size_per_layer_input other than vocab_size")
-	full := v.fullLayers("sliding_attention", 6)
-	full[v.Layers-1] = true // transformers sees to that
-	headDim, kvHeads := j.fullHeads(v, full)
-	shared, perLayer := v.within("num_kv_shared_layers", j.Shared, 0, v.Layers-1), v.within("hidden_size_per_layer_input", j.PerLayer, 0, maxWidth/v.Layers)
-	v.set("attention.key_length", headDim)
-	v.set("attention.value_length", headDim)
-	v.set("attention.key_length_swa", v.HeadDim)
-	v.set("attention.value_length_swa", v.HeadDim)
-	v.set("attention.sliding_window", v.within("sliding_window", j.Window, 1, maxWidth))
-	v.set("attention.shared_kv_layers", shared)
-	v.set("embedding_length_per_layer_input", perLayer)
-	v.set("final_logit_softcapping", j.Cap) // also 0, since llama.cpp's default is 30
-	j.rotary(v, headDim)
-
-	var experts, expertFFN int
-	if j.Mixture {
-		experts, expertFFN = v.mixture(0, j.ExpertsUsed), v.within("moe_intermediate_size", cmp.Or(v.json.ExpertFFN, j.ExpertFFN), 1, maxWidth)
-		v.set("expert_feed_forward_length", expertFFN)
-	}
-	sliding, widths, heads := make([]bool, v.Layers), slices.Repeat([]int{v.FFN}, v.Layers), slices.Repeat([]int{v.KVHeads}, v.Layers)
-	for b := range v.Layers {
-		s, reuses, dim := v.block(b), b >= v.Layers-shared, v.HeadDim
-		if sliding[b] = !full[b]; full[b] {
-			dim, heads[b] = headDim, kvHeads
-		}
-		if reuses && j.DoubleWide {
-			widths[b] *= 2
-		}
-		s.norm("attn_norm", "input_layernorm", v.Hidden)
-		gemma4Attention(s, dim, heads[b], reuses, full[b] && j.KeysAreValues)
-		s.norm("post_attention_norm", "post_attention_layernorm", v.Hidden)
-		s.norm("ffn_norm", "pre_feedforward_layernorm", v.Hidden)
-		s.mlp("", "mlp", widths[b])
-		if j.Mixture {
-			gemma4Experts(s, experts, expertFFN)
-		}
-		s.norm("post_ffw_norm", "post_feedforward_layernorm", v.Hidden)
-		if perLayer > 0 {
-			s.matrix("inp_gate", "per_layer_input_gate", perLayer, v.Hidden)
-			s.matrix("proj", "per_layer_projection", v.Hidden, perLayer)
-			s.norm("post_norm", "post_per_layer_input_norm", v.Hidden)
-		}
-		s.putF32("layer_output_scale.weight", layerScalar(s))
-	}
-	v.set("attention.sliding_window_pattern", sliding)
-	if kvHeads != v.KVHeads {
-		v.set("attention.head_count_kv", heads)
-	}
-	if j.DoubleWide {
-		v.set("feed_forward_length", widths)
-	}
-	s := v.outside()
-	s.norm("output_norm", "norm", v.Hidden)
-	if perLayer > 0 {
-		s.matrix("per_layer_token_embd", "embed_tokens_per_layer", v.Vocab, v.Layers*perLayer)
-		s.matrix("per_layer_model_proj", "per_layer_model_projection", v.Layers*perLayer, v.Hidden)
-		s.norm("per_layer_proj_norm", "per_layer_projection_norm", perLayer)
+func checkGemma4(p *params) {
+	p.unsupportedIf(p.LocalHeadDim > p.HeadDim || p.LocalHeadDim%2 != 0,
+		"heads of %d in sliding attention beside heads of %d in full attention", p.LocalHeadDim, p.HeadDim)
+	valid := p.LocalTheta > 0 && p.LogitCap >= 0 && p.LogitCap <= math.MaxFloat32
+	p.malformedIf(!valid, "the rotary base of sliding attention is %v, and the cap of the logits %v", p.LocalTheta, p.LogitCap)
+	own := p.Layers - p.SharedKVLayers
+	for b := own; b < p.Layers; b++ {
+		from := p.keysFrom(b)
+		p.malformedIf(from < 0 || p.Width(from).KVHeads != p.Width(b).KVHeads, "layer %d shares keys and values, but no earlier layer has its kind", b)
+		// llama.cpp takes for granted that the last two layers with keys are a sliding and a full one.
+		assumed := map[bool]int{true: own - 2, false: own - 1}[p.Windowed[b]]
+		p.notInLlamaCpp(!p.inJSON() && from != assumed, "layer %d with the keys and values of layer %d", b, from)
 	}
 }
 
-// layerScalar returns the factor of a block's output. It is a buffer, which tools that save only
-// parameters lose. transformers then takes 1.
-func layerScalar(s scope) Tensor {
-	const name = "layer_scalar"
-	if s.stored == nil || s.has(name) {
-		return s.take(name, 1)
+// gemma4LayersJSON lists the keys of config.json from which the kind and width of each layer follow.
+func gemma4LayersJSON(p *params) {
+	last := p.Layers - 1
+	if p.reading() {
+		p.Windowed = allButEvery(p.Layers, 6)
 	}
-	const warning = "the checkpoint lacks layer_scalar tensors, so they count as 1, as in transformers: " +
-		"if the base model has other values, copy them from there"
-	if !slices.Contains(s.lost, warning) {
-		s.lost = append(s.lost, warning)
+	p.Windowed = p.layerTypes("sliding_attention", p.Windowed)
+	p.unsupportedIf(!p.reading() && p.Windowed[last], "a last layer with a sliding window, which transformers gives full attention")
+	p.Windowed[last] = false
+
+	ffn, localKV, fullKV := p.Width(0).FFN, p.Width(max(0, slices.Index(p.Windowed, true))).KVHeads, p.Width(last).KVHeads
+	double := p.Width(last).FFN != ffn
+	p.rows([]param{
+		{json: "intermediate_size", value: &ffn},
+		{json: "use_double_wide_mlp", value: &double},
+		{json: "num_key_value_heads", value: &localKV},
+		{json: "global_head_dim", value: &p.HeadDim, def: 512},
+		{json: "num_global_key_value_heads"},
+	})
+	if p.KeysAreValues {
+		p.row(param{json: "num_global_key_value_heads", value: &fullKV})
+		fullKV = cmp.Or(fullKV, localKV)
 	}
-	one := vectorOf([]float32{1})
-	one.Name = s.from + name // MLX exports need the tensor
-	return one
+	gemma4PerLayerConfig(p, localKV, &fullKV)
+	p.malformedIf(p.HeadDim < 2 || p.HeadDim > maxWidth, "the head dimension of full attention is %d", p.HeadDim)
+	widths := perLayer(p.Layers, func(b int) Width {
+		w := Width{p.Heads, fullKV, ffn}
+		if p.Windowed[b] {
+			w.KVHeads = localKV
+		}
+		if double && b >= p.Layers-p.SharedKVLayers {
+			w.FFN *= 2
+		}
+		return w
+	})
+	p.unsupportedIf(!p.reading() && !slices.Equal(widths, perLayer(p.Layers, p.Width)), "layers of one type with different widths, which transformers lacks")
+	p.SetWidths(widths)
 }
 
-// fullHeads returns the width of a head and the number of KV heads in layers with full attention.
-// llama.cpp has one of each for all of them.
-func (j *gemma4JSON) fullHeads(v *converter, full []bool) (headDim, kvHeads int) {
-	headDim, kvHeads = j.FullHeadDim, v.KVHeads
-	if j.KeysAreValues {
-		kvHeads = cmp.Or(j.FullKVHeads, kvHeads)
-	}
-	if j.Layers != nil {
-		own := make([]map[string]int, v.Layers)
-		for number, members := range j.Layers {
-			b, err := strconv.Atoi(number)
-			if err != nil || b < 0 || b >= v.Layers {
-				v.fail(fault.Malformed("per_layer_config has a layer %q", number))
-				continue
+// gemma4PerLayerConfig lists the newer key for the heads of the layers with full attention. It is
+// written only if the older keys cannot express them.
+func gemma4PerLayerConfig(p *params, localKV int, fullKV *int) {
+	layers := map[int]map[string]int{}
+	if !p.reading() {
+		p.json.Remove("per_layer_config")
+		for b, sliding := range p.Windowed {
+			if !sliding && !p.KeysAreValues && *fullKV != localKV {
+				layers[b] = map[string]int{"head_dim": p.HeadDim, "num_key_value_heads": *fullKV}
+				p.set("per_layer_config", layers)
 			}
-			own[b] = members
 		}
-		last := maps.Clone(own[v.Layers-1])
-		for b, members := range own {
-			v.refuseIf(full[b] && !maps.Equal(members, last) || !full[b] && len(members) > 0, "layers of one type that differ (per_layer_config)")
-		}
-		headDim, kvHeads = cmp.Or(last["head_dim"], v.HeadDim), cmp.Or(last["num_key_value_heads"], v.KVHeads)
-		delete(last, "head_dim")
-		delete(last, "num_key_value_heads")
-		v.refuseIf(len(last) > 0, "%v in per_layer_config", slices.Sorted(maps.Keys(last)))
+		return
 	}
-	return v.within("the head dimension of full attention", headDim, 2, maxWidth/v.Heads), v.within("the key-value heads of full attention", kvHeads, 1, v.Heads)
+	if !p.get("per_layer_config", &layers) {
+		return
+	}
+	full := layers[p.Layers-1]
+	for b, sliding := range p.Windowed {
+		p.notInLlamaCpp(!sliding && !maps.Equal(layers[b], full) || sliding && len(layers[b]) > 0, "layers of one type that differ (per_layer_config)")
+	}
+	for key := range full {
+		p.notInLlamaCpp(key != "head_dim" && key != "num_key_value_heads", "%s in per_layer_config", key)
+	}
+	p.HeadDim, *fullKV = cmp.Or(full["head_dim"], p.LocalHeadDim), cmp.Or(full["num_key_value_heads"], localKV)
 }
 
-// rotary sets the keys of rotary positions. Full attention turns only the first pairs of a head,
-// which ggml can express by dividing the other frequencies by a huge number.
-func (j *gemma4JSON) rotary(v *converter, headDim int) {
-	quarter := 0.25
-	full, sliding := ropeJSON{Type: "proportional", Partial: &quarter}, ropeJSON{Type: "default"}
-	if j.Rope != nil {
-		full, sliding = j.Rope.Full, j.Rope.Sliding
+// gemma4Rope lists the parameters of rotary positions. Full attention rotates only the first pairs
+// of a head, which ggml expresses by dividing the other frequencies by a huge number.
+func gemma4Rope(p *params) {
+	p.rows([]param{
+		{gguf: "rope.freq_base_swa", value: &p.LocalTheta, ggufDef: localTheta},
+		{gguf: "rope.dimension_count", only: p.HeadDim},
+		{gguf: "rope.dimension_count_swa", only: p.LocalHeadDim},
+	})
+	pairs := p.HeadDim / 2
+	factors := func(rotated int) []float32 {
+		return append(slices.Repeat([]float32{1}, rotated), slices.Repeat([]float32{1e30}, pairs-rotated)...)
 	}
-	v.refuseIf(full.kind() != "proportional" || or(full.Factor, 1) != 1, "rope_type %q, or a factor, for full attention", full.kind())
-	v.refuseIf(sliding.kind() != "default" || or(sliding.Partial, 1) != 1, "rope_type %q, or a partial_rotary_factor, for sliding attention", sliding.kind())
-	v.set("rope.freq_base", or(full.Theta, 1e6))
-	v.set("rope.freq_base_swa", or(sliding.Theta, 1e4))
-	v.set("rope.dimension_count", headDim)
-	v.set("rope.dimension_count_swa", v.HeadDim)
-	turned := v.within("the rotated pairs of a head", int(float64(headDim)*or(full.Partial, 1)/2), 0, headDim/2)
-	v.put(ropeFreqs, vectorOf(append(slices.Repeat([]float32{1}, turned), slices.Repeat([]float32{1e30}, headDim/2-turned)...)))
-}
-
-// gemma4Attention copies the attention of a block. A layer that reuses keys and values needs no
-// matrices for them; if the folder has some they stay, as in the files of llama.cpp's converter.
-func gemma4Attention(s scope, headDim, kvHeads int, reuses, keysAreValues bool) {
-	s.matrix("attn_q", "self_attn.q_proj", s.Heads*headDim, s.Hidden)
-	s.norm("attn_q_norm", "self_attn.q_norm", headDim)
-	if !reuses || s.has("self_attn.k_proj.weight") {
-		s.matrix("attn_k", "self_attn.k_proj", kvHeads*headDim, s.Hidden)
-		s.norm("attn_k_norm", "self_attn.k_norm", headDim)
-		if !keysAreValues {
-			s.matrix("attn_v", "self_attn.v_proj", kvHeads*headDim, s.Hidden)
+	switch p.dir {
+	case fromGGUF:
+		p.ropeScaling()
+	case fromJSON:
+		var r layerRopes
+		if !p.get("rope_parameters", &r) {
+			r = layerRopes{ropeJSON{Type: "proportional", Partial: new(0.25)}, ropeJSON{Type: "default"}}
 		}
+		p.notInLlamaCpp(r.Full.kind() != "proportional" || or(r.Full.Factor, 1) != 1, "rope_type %q, or a factor, for full attention", r.Full.kind())
+		p.notInLlamaCpp(r.Sliding.kind() != "default" || or(r.Sliding.Partial, 1) != 1,
+			"rope_type %q, or a partial_rotary_factor, for sliding attention", r.Sliding.kind())
+		rotated := int(float64(p.HeadDim) * or(r.Full.Partial, 1) / 2)
+		p.malformedIf(rotated < 0 || rotated > pairs, "partial_rotary_factor is %v, want 0 to 1", or(r.Full.Partial, 1))
+		p.RopeTheta, p.LocalTheta = p.rounded(or(r.Full.Theta, 1e6)), p.rounded(or(r.Sliding.Theta, localTheta))
+		p.RopeScaling = &RopeScaling{Type: "factors", Factors: factors(rotated)}
+	case toJSON:
+		rotated := slices.IndexFunc(p.RopeFactors(), func(x float32) bool { return x != 1 })
+		if rotated < 0 {
+			rotated = pairs
+		}
+		p.unsupportedIf(p.RopeScaling != nil && !slices.Equal(p.RopeFactors(), factors(rotated)), "a rope scaling that transformers lacks for Gemma 4")
+		p.setRopeParameters(map[string]map[string]any{
+			"full_attention":    {"rope_type": "proportional", "rope_theta": pythonFloat(p.RopeTheta), "partial_rotary_factor": rotaryShare(rotated, pairs)},
+			"sliding_attention": {"rope_type": "default", "rope_theta": pythonFloat(p.LocalTheta)},
+		})
 	}
-	s.matrix("attn_output", "self_attn.o_proj", s.Hidden, s.Heads*headDim)
 }
 
-// gemma4Experts copies the experts of a block. Gate and up stay one stack.
-func gemma4Experts(s scope, count, width int) {
-	s.norm("post_ffw_norm_1", "post_feedforward_layernorm_1", s.Hidden)
-	s.norm("pre_ffw_norm_2", "pre_feedforward_layernorm_2", s.Hidden)
-	s.putF32("ffn_gate_inp.weight", s.take("router.proj.weight", count, s.Hidden))
-	s.putF32("ffn_gate_inp.scale", s.take("router.scale", s.Hidden))
-	if s.has("experts.0.gate_proj.weight") {
-		s.experts("experts", projections, count, width)
-	} else {
-		s.put("ffn_gate_up_exps.weight", s.take("experts.gate_up_proj", count, 2*width, s.Hidden))
-		s.put("ffn_down_exps.weight", s.take("experts.down_proj", count, s.Hidden, width))
+func gemma4Mixture(p *params) {
+	enabled := p.Experts.Count > 0 || p.hasTensor("ffn_down_exps.weight")
+	p.row(param{json: "enable_moe_block", value: &enabled})
+	if !enabled {
+		p.rows([]param{{json: "num_experts"}, {json: "top_k_experts"}, {json: "moe_intermediate_size"}, {json: "expert_intermediate_size"}})
+		return
 	}
-	s.putF32("ffn_down_exps.scale", s.take("router.per_expert_scale", count))
-	s.norm("post_ffw_norm_2", "post_feedforward_layernorm_2", s.Hidden)
+	if p.dir == fromJSON {
+		p.get("expert_intermediate_size", &p.ExpertFFN)              // an older name
+		p.FusedExperts = !p.hasTensor(".experts.0.gate_proj.weight") // as in llama.cpp's converter
+	}
+	p.mixture("num_experts")
 }
+
+// PerLayerEmbedding is the unit of Gemma 4 that has an embedding of each token for each block:
+// [Vocab x Layers*width], block after block in a row. It is looked up, like the embeddings.
+const PerLayerEmbedding = "per_layer_token_embd.weight"
+
+// Indices in [Branch.Tensors] of a branch of KindPerLayer. All blocks share these tensors.
+const (
+	PerLayerTable      = iota // PerLayerEmbedding
+	PerLayerProjection        // [Layers*width, Hidden], of the token's ordinary embedding
+	PerLayerNorm              // [width], of a block's part of that projection
+)
+
+// Indices in [Branch.Tensors] of experts that run beside an MLP, after [ExpertsRouter].
+const (
+	ExpertsRouterNorm = iota + 1 // [Hidden]; over √Hidden, the weight of the router's own norm
+	ExpertsScales                // [experts], factors of their outputs
+)
+
+func gemma4Block(c Config, b int) []Branch {
+	all := denseBlock(c, b)
+	if n := c.Experts.Count; n > 0 {
+		all[1].Beside, all[1].After = c.name(b, "post_ffw_norm_1"), ""
+		br := c.experts(b, "experts")
+		br.Norm, br.Beside = c.name(b, "pre_ffw_norm_2"), c.name(b, "post_ffw_norm_2")
+		br.Tensors = append(br.Tensors,
+			TensorSpec{c.name(b, "ffn_gate_inp.scale"), []int{c.Hidden}}, TensorSpec{c.name(b, "ffn_down_exps.scale"), []int{n}})
+		all = append(all, br)
+	}
+	if width := c.PerLayerDim; width > 0 {
+		br := Branch{Name: c.name(b, "per_layer"), Block: b, Sub: MLP, Kind: KindPerLayer, After: c.name(b, "post_norm")}
+		br.Tensors = []TensorSpec{
+			PerLayerTable:      {PerLayerEmbedding, []int{c.Vocab, c.Layers * width}},
+			PerLayerProjection: {"per_layer_model_proj.weight", []int{c.Layers * width, c.Hidden}},
+			PerLayerNorm:       {"per_layer_proj_norm.weight", []int{width}},
+		}
+		c.addModule(&br, "inp_gate", Gate, width, c.Hidden)
+		c.addModule(&br, "proj", Down, c.Hidden, width)
+		all = append(all, br)
+	}
+	if c.LayerScale {
+		all[len(all)-1].Scale = c.name(b, "layer_output_scale")
+	}
+	return all
+}
+
+var gemma4Tensors = slices.Concat(baseTensors,
+	[]tensorRow{
+		{gguf: "attn_q", checkpoint: "self_attn.q_proj"},
+		{gguf: "attn_q_norm", checkpoint: "self_attn.q_norm"},
+		{gguf: "attn_k", checkpoint: "self_attn.k_proj"},
+		{gguf: "attn_k_norm", checkpoint: "self_attn.k_norm"},
+		{gguf: "attn_v", checkpoint: "self_attn.v_proj"},
+		{gguf: "attn_output", checkpoint: "self_attn.o_proj"},
+		{gguf: "post_attention_norm", checkpoint: "post_attention_layernorm"},
+		{gguf: "ffn_norm", checkpoint: "pre_feedforward_layernorm"},
+	},
+	mlpTensors("", "mlp"),
+	[]tensorRow{
+		{gguf: "post_ffw_norm_1", checkpoint: "post_feedforward_layernorm_1"},
+		{gguf: "pre_ffw_norm_2", checkpoint: "pre_feedforward_layernorm_2"},
+		{gguf: "ffn_gate_inp", checkpoint: "router.proj", f32: true},
+		{gguf: "ffn_gate_inp.scale", checkpoint: "router.scale"},
+	},
+	expertTensors("experts"),
+	[]tensorRow{
+		{gguf: "ffn_down_exps.scale", checkpoint: "router.per_expert_scale"},
+		{gguf: "post_ffw_norm_2", checkpoint: "post_feedforward_layernorm_2"},
+		{gguf: "post_ffw_norm", checkpoint: "post_feedforward_layernorm"},
+		{gguf: "inp_gate", checkpoint: "per_layer_input_gate"},
+		{gguf: "proj", checkpoint: "per_layer_projection"},
+		{gguf: "post_norm", checkpoint: "post_per_layer_input_norm"},
+		{gguf: "layer_output_scale.weight", checkpoint: "layer_scalar", buffer: true},
+		{gguf: "per_layer_token_embd", checkpoint: "model.embed_tokens_per_layer"},
+		{gguf: "per_layer_model_proj", checkpoint: "model.per_layer_model_projection"},
+		{gguf: "per_layer_proj_norm", checkpoint: "model.per_layer_projection_norm"},
+	},
+)

@@ -1,11 +1,8 @@
 package model
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 
-	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/model/gguf"
 )
 
@@ -30,7 +27,7 @@ const (
 
 // FitsDeci reports whether [GGUFDeci] has the parts of the model's blocks.
 func (c Config) FitsDeci() bool {
-	return !c.QKNorm && !c.LayerNorm && !c.LearnedPositions && !c.FusedQKV && !c.Ungated && c.Activation == SiLU
+	return !c.GGUFLayout() && !c.QKNorm && !c.LayerNorm && !c.LearnedPositions && !c.FusedQKV && !c.Ungated && c.Activation == SiLU
 }
 
 // NeedsDeci reports whether a file with the blocks of c, which come from a model was, needs
@@ -89,64 +86,21 @@ func (c Config) WriteDeci(m *gguf.Metadata) {
 	}
 }
 
-// layers reads the numbers of heads and the width of the MLP of each layer. It returns the number
-// of heads in the first layer, which determines the width of a head if the file does not give it.
-func (m *ggufMeta) layers(c *Config, tensors map[string]Tensor) (first int) {
-	if m.err != nil || c.Layers < 1 || c.Layers > maxLayers {
-		return 0 // a bad number of layers is reported by Config.check
-	}
-	heads := m.each("attention.head_count", c.Layers, nil)
-	kvHeads := m.each("attention.head_count_kv", c.Layers, heads)
-	ffn := m.each("feed_forward_length", c.Layers, nil)
-	if m.err != nil {
-		return 0
-	}
-	c.Heads, c.KVHeads, c.FFN = slices.Max(heads), slices.Max(kvHeads), slices.Max(ffn)
-	absent, widths := make([]bool, 2*c.Layers), make([]Width, c.Layers)
-	for b := range c.Layers {
-		widths[b] = Width{heads[b], kvHeads[b], ffn[b]}
-		layer := fmt.Sprintf("blk.%d.", b)
-		out, bias, down := layer+"attn_output.weight", layer+"attn_output.bias", layer+"ffn_down.weight"
-		switch {
-		case heads[b] == 0:
-			absent[2*b] = true
-		case kvHeads[b] == 0:
-			m.keep(fault.Unsupported("attention of layer %d without keys", b))
-		case heads[b] < c.Heads && tensors[out].isZero() && len(tensors[bias].data) == 0:
-			absent[2*b] = true
-		}
-		switch {
-		case ffn[b] == 0 && heads[b] > 0:
-			m.keep(fault.Unsupported("layer %d has no feed-forward width, for which llama.cpp leaves its attention out", b))
-		case ffn[b] == 0:
-			absent[2*b+1] = true
-		case ffn[b] < c.FFN && tensors[down].isZero():
-			absent[2*b+1] = true
-		}
+// findAbsent finds the sub-blocks that a file of architecture deci lacks, given each layer's width.
+func (p *params) findAbsent(widths []Width) {
+	var absent []bool
+	for b, w := range widths {
+		p.unsupportedIf(w.Heads > 0 && w.KVHeads == 0, "attention of layer %d without keys", b)
+		p.unsupportedIf(w.Heads > 0 && w.FFN == 0, "layer %d has no feed-forward width, for which llama.cpp leaves its attention out", b)
+		tensor := func(name string) Tensor { return p.tensors[ggml.of(b, name)] }
+		absent = append(absent,
+			w.Heads == 0 || w.Heads < p.Heads && tensor("attn_output.weight").isZero() && len(tensor("attn_output.bias").data) == 0,
+			w.FFN == 0 || w.FFN < p.FFN && tensor("ffn_down.weight").isZero())
 	}
 	if slices.Contains(absent, true) {
-		c.Absent = absent
+		p.Absent = absent
 	}
-	c.SetWidths(widths)
-	return cmp.Or(heads[0], c.Heads)
-}
-
-// each returns a number for each of n layers: from an array in the metadata, or from one number for
-// all.
-func (m *ggufMeta) each(key string, n int, def []int) []int {
-	m.read[key] = true
-	if !m.g.Has(m.prefix+key) && def != nil {
-		return def
-	}
-	if m.g.IsArray(m.prefix + key) {
-		list, err := m.g.Ints(m.prefix + key)
-		if err == nil && (len(list) != n || slices.Min(list) < 0) {
-			err = fault.Malformed("%s has %d numbers for %d layers, or one below 0", m.prefix+key, len(list), n)
-		}
-		m.keep(err)
-		return list
-	}
-	return slices.Repeat([]int{m.uint(key, -1)}, n)
+	p.SetWidths(widths)
 }
 
 // isZero reports whether a tensor has data and all its bytes are zero. In every format with scales

@@ -6,9 +6,6 @@ import (
 	"strings"
 )
 
-// fusedGateUp is the stack in which each expert has the rows of its gate and then of its up matrix.
-const fusedGateUp = "ffn_gate_up_exps"
-
 // joinedKinds lists the tensors in which llama.cpp's converter may join matrices that read the same
 // input, with their parts in the order of their rows. Which ones it joins depends on its version and
 // its options, so GGUF files of the same model differ in this.
@@ -132,7 +129,7 @@ func rowsPerMatrix(tensors ...Tensor) (rows int) {
 // OptionalTensors returns the names of the tensors that another GGUF file of the same model may
 // lack, as a set: the matrices of [Config.Idle] with their norms, and the scales of FP8 matrices.
 func (c *Checkpoint) OptionalTensors() map[string]bool {
-	if !c.config.Listed() {
+	if !c.config.GGUFLayout() {
 		return nil
 	}
 	heads := map[int]bool{}
@@ -140,8 +137,7 @@ func (c *Checkpoint) OptionalTensors() map[string]bool {
 		block, _ := BlockOf(name)
 		heads[block] = true
 	}
-	structure, _ := c.config.Structure()
-	optional := structure.spareKeys()
+	optional := c.config.spareKeys()
 	for name, t := range c.tensors {
 		block, inBlock := BlockOf(name)
 		if inBlock && heads[block] || endsInAny(name, runtimeScales) {

@@ -40,7 +40,7 @@ const rotationGuard = ".expert_used_count"
 // RotationBlock returns the size of the blocks in which the model's matrices can be rotated, or an
 // error that says why they cannot.
 func (c Config) RotationBlock() (int, error) {
-	if c.Listed() || !slices.Contains([]string{"llama", "mistral", "qwen3"}, c.Arch) {
+	if c.GGUFLayout() || !slices.Contains([]string{"llama", "mistral", "qwen3"}, c.Arch) {
 		return 0, fmt.Errorf("only dense models of the Llama and Qwen3 families can be rotated, and this one is %s", c.Arch)
 	}
 	block := mostRotated

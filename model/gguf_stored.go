@@ -18,8 +18,8 @@ func (c *Checkpoint) Pictures() bool { return c.pictures }
 func (c *Checkpoint) ForOllama() bool { return c.corrected || c.pictures }
 
 // Parts returns the content of the GGUF files of the model in their order, one or several. It must
-// not be changed, and is valid until the checkpoint is closed. A folder has none, unless it is
-// [Config.Listed]: its one part has the keys of the architecture and the table of tensors, whose
+// not be changed, and is valid until the checkpoint is closed. A folder has none, unless it has
+// the [Config.GGUFLayout]: its one part has the keys of the architecture and the table of tensors, whose
 // data come from [Checkpoint.StoredBytes].
 func (c *Checkpoint) Parts() []*gguf.File { return c.parts }
 

@@ -73,7 +73,7 @@ func TestGGUF(t *testing.T) {
 			}
 			wantConfig.NormEps = float64(float32(m.NormEps))
 			if wantConfig.WindowEvery > 0 { // llama.cpp takes these for granted
-				wantConfig.WindowEvery, wantConfig.LocalTheta = windowEvery, localTheta
+				wantConfig.WindowEvery, wantConfig.LocalTheta = 6, localTheta
 			}
 			if !wantConfig.LearnedPositions {
 				wantConfig.MaxPositions, wantConfig.RopeTheta = 4096, float64(float32(m.Theta))
@@ -156,13 +156,13 @@ func hostileGGUF() map[string][]byte {
 		"architecture \"mamba\"":            set("general.architecture", "mamba"),
 		"llama.block_count is missing":      set("llama.block_count", nil),
 		"layer_norm_rms_epsilon is miss":    set("llama.attention.layer_norm_rms_epsilon", nil),
-		"number of layers is 400000000":     set("llama.block_count", uint32(400000000)),
+		"block_count is 400000000":          set("llama.block_count", uint32(400000000)),
 		"tensor model.layers.1.input":       set("llama.block_count", uint32(2)),
-		"mixture of experts":                set("llama.expert_count", uint32(8)),
-		"value heads of 4":                  set("llama.attention.value_length", uint32(4)),
-		"positions in 1 of the 2":           set("llama.rope.dimension_count", uint32(1)),
+		"expert_used_count is missing":      set("llama.expert_count", uint32(8)),
+		"value_length 4 (want 2)":           set("llama.attention.value_length", uint32(4)),
+		"rope.dimension_count 1 (want 2)":   set("llama.rope.dimension_count", uint32(1)),
 		"rope scaling of type \"longrope\"": set("llama.rope.scaling.type", "longrope"),
-		"differs from layer to layer":       set("llama.feed_forward_length", []int32{3, 4}),
+		"has 2 numbers for 1 layers":        set("llama.feed_forward_length", []int32{3, 4}),
 		"tensor token_embd.weight is missing": change(func(g *modeltest.GGUF) {
 			g.Tensor("token_embd.weight").Name = "else"
 		}),

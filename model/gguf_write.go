@@ -7,22 +7,18 @@ import (
 	"github.com/paretopress/paretopress/model/gguf"
 )
 
-// Keys for the members of [Config] with these names. Runtimes ignore them.
-const (
-	ggufSortedMLPs  = "paretopress.sorted_mlps"
-	ggufSortedHeads = "paretopress.sorted_heads"
-)
-
 // GGUFArch returns the architecture in GGUF files for models of this kind whose blocks all have the
 // same widths.
-func (c Config) GGUFArch() string { return familyOf(c.Arch).gguf }
+func (c Config) GGUFArch() string {
+	if c.Listed() {
+		return c.Arch
+	}
+	return c.family().gguf
+}
 
 // GGUFPairs reports whether files of an architecture store the rows of queries and keys in rotary
 // pairs: ggml rotates element 2i of a head with 2i+1, Hugging Face i with i+d/2.
-func GGUFPairs(arch string) bool {
-	f := ggufFamily(arch)
-	return f != nil && f.pairs
-}
+func GGUFPairs(arch string) bool { return arch == "llama" || arch == GGUFDeci }
 
 // PairedRows returns the order of the rows of a module in files for which [GGUFPairs] holds: the row of
 // the matrix that is at row r of the file. It is nil if they are in the same order.
@@ -57,65 +53,18 @@ func (c Config) WriteWidths(m *gguf.Metadata, arch string, was Config) {
 // WriteGGUF sets the keys of an architecture as llama.cpp's converter does for this configuration.
 // [Config.WriteDeci] sets the keys that differ between blocks.
 func (c Config) WriteGGUF(m *gguf.Metadata, arch string) {
-	set := func(key string, value any) { m.Set(arch+"."+key, value) }
-	set("block_count", uint32(c.Layers))
-	set("context_length", uint32(c.MaxPositions))
-	set("embedding_length", uint32(c.Hidden))
-	set("feed_forward_length", uint32(c.FFN))
-	set("attention.head_count", uint32(c.Heads))
-	set("attention.head_count_kv", uint32(c.KVHeads))
-	if c.LayerNorm {
-		set("attention.layer_norm_epsilon", float32(c.NormEps))
-	} else {
-		set("attention.layer_norm_rms_epsilon", float32(c.NormEps))
-	}
-	if !c.LearnedPositions {
-		set("attention.key_length", uint32(c.HeadDim))
-		set("attention.value_length", uint32(c.HeadDim))
-		set("rope.dimension_count", uint32(c.HeadDim))
-		set("rope.freq_base", float32(c.RopeTheta))
-	}
-	set("vocab_size", uint32(c.Vocab))
-	if c.SortedMLPs {
-		m.Set(ggufSortedMLPs, true)
-	}
-	if c.SortedHeads {
-		m.Set(ggufSortedHeads, true)
-	}
-	if c.SlidingWindow > 0 {
-		set("attention.sliding_window", uint32(c.SlidingWindow))
-	}
-	if f := c.family(); f.keys != nil {
-		f.keys(c, set)
-	}
-	c.writeRopeScaling(set)
+	p := &params{Config: c, of: c.family(), dir: toGGUF, meta: m, prefix: arch + "."}
+	_ = p.run() // CheckGGUF reports what the keys cannot express.
 }
 
-// writeRopeScaling sets the keys of a scaling that keys express: see [Config.RopeFactors].
-func (c Config) writeRopeScaling(set func(key string, value any)) {
-	if s := c.RopeScaling; s != nil && (s.Type == "linear" || s.Type == "yarn") {
-		set("rope.scaling.type", s.Type)
-		set("rope.scaling.factor", float32(s.Factor))
-		if s.Type == "yarn" {
-			c.writeYarn(set)
-		}
+// CheckGGUF returns an error if llama.cpp would compute something else for a GGUF file of the
+// model, because its architecture has no key for a parameter and assumes another value.
+func (c Config) CheckGGUF() error {
+	if c.Listed() {
+		return nil
 	}
-}
-
-// writeYarn sets the keys of YaRN. llama.cpp multiplies attn_factor by the recommended one.
-func (c Config) writeYarn(set func(key string, value any)) {
-	s := c.RopeScaling
-	set("rope.scaling.original_context_length", uint32(s.OriginalMaxPositions))
-	if factor := float32(s.Attention / yarnAttention(s.Factor, 1)); factor != 1 {
-		set("rope.scaling.attn_factor", factor)
-	}
-	if s.BetaFast != 32 || s.BetaSlow != 1 {
-		set("rope.scaling.yarn_beta_fast", float32(s.BetaFast))
-		set("rope.scaling.yarn_beta_slow", float32(s.BetaSlow))
-	}
-	if s.Fractional {
-		set("rope.scaling.yarn_truncate", false)
-	}
+	p := &params{Config: c, of: c.family(), dir: toGGUF, meta: new(gguf.Metadata)}
+	return p.run()
 }
 
 // RopeFactors returns the divisors of the rotary frequencies, or nil if there is no scaling or one

@@ -1,42 +1,59 @@
 package model
 
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/paretopress/paretopress/internal/ordered"
+)
+
 // graniteMoE is IBM's Granite 3 with experts: Mixtral's blocks with four constant factors.
 //
 // https://huggingface.co/docs/transformers/model_doc/granitemoe
-var graniteMoE = conversion{
-	names: []string{"granitemoe"}, classes: []string{"GraniteMoeForCausalLM"}, gguf: "granitemoe",
-	positions: 2048, normEps: 1e-6, ropeTheta: 1e4,
-	describe: func(v *converter) {
-		j := struct {
-			Attention float64 `json:"attention_multiplier"`
-			Embedding float64 `json:"embedding_multiplier"`
-			Residual  float64 `json:"residual_multiplier"`
-			Logits    float64 `json:"logits_scaling"` // a divisor
-		}{1, 1, 1, 1}
-		v.read(&j)
-		// llama.cpp takes 0 for a factor that is absent.
-		v.refuseIf(j.Attention == 0 || j.Embedding == 0 || j.Residual == 0 || j.Logits == 0, "a multiplier of 0")
-		v.set("attention.scale", j.Attention)
-		v.set("embedding_scale", j.Embedding)
-		v.set("residual_scale", j.Residual)
-		v.set("logit_scale", j.Logits)
-		v.set("vocab_size", v.Vocab)
-		v.wholeRotary()
-		count := v.mixture(8, 2)
-		for b := range v.Layers {
-			s := v.block(b)
-			s.norm("attn_norm", "input_layernorm", v.Hidden)
-			s.pairedAttention()
-			s.norm("ffn_norm", "post_attention_layernorm", v.Hidden)
-			s.from += "block_sparse_moe."
-			if s.has("router.weight") { // the names of transformers 5
-				s.putF32("ffn_gate_inp.weight", s.take("router.weight", count, v.Hidden))
-				s.experts("experts", projections, count, v.FFN)
-				continue
-			}
-			s.putF32("ffn_gate_inp.weight", s.take("router.layer.weight", count, v.Hidden))
-			s.fusedExperts("input_linear.weight", "output_linear.weight", count, v.FFN)
-		}
-		v.outside().norm("output_norm", "norm", v.Hidden)
+var graniteMoE = family{
+	types: []string{"granitemoe"}, classes: []string{"GraniteMoeForCausalLM"}, gguf: "granitemoe",
+	defaults: Config{MaxPositions: 2048, NormEps: 1e-6, RopeTheta: 1e4, PairedHeads: true, Experts: Experts{Count: 8, Used: 2}},
+	params: func(p *params) {
+		graniteParams(p)
+		p.mixture("num_local_experts")
 	},
+	block: mixtureBlock,
+	tensors: slices.Concat(llamaTensors,
+		routerTensors("block_sparse_moe.router.layer", "block_sparse_moe.router"),
+		stackedExperts("block_sparse_moe.input_linear.weight", "block_sparse_moe.output_linear.weight"),
+		expertTensors("block_sparse_moe.experts"),
+	),
+	mlx: &mlxFamily{experts: "block_sparse_moe.switch_mlp", settings: mlxGranite},
+}
+
+func graniteParams(p *params) {
+	p.common()
+	p.rows([]param{
+		{json: "attention_multiplier", gguf: "attention.scale", value: &p.AttentionScale, def: 1.0, ggufDef: 0.0},
+		{json: "embedding_multiplier", gguf: "embedding_scale", value: &p.EmbeddingScale, def: 1.0, ggufDef: 1.0},
+		{json: "residual_multiplier", gguf: "residual_scale", value: &p.ResidualScale, def: 1.0, ggufDef: 1.0},
+		{json: "logits_scaling", gguf: "logit_scale", value: &p.LogitDivisor, def: 1.0, ggufDef: 1.0},
+		{json: "mlp_bias", only: false, optional: p.Experts.Count > 0},
+		{gguf: "rope.scaling.finetuned", only: true, optional: true}, // false switches the rotation off.
+	})
+	if p.dir == fromGGUF { // llama.cpp takes 0 for a factor that is absent.
+		p.AttentionScale = cmp.Or(p.AttentionScale, 1/math.Sqrt(float64(p.HeadDim)))
+	}
+	p.notInLlamaCpp(p.inJSON() && p.AttentionScale*p.EmbeddingScale*p.ResidualScale*p.LogitDivisor == 0, "a multiplier of 0")
+	p.attentionBias()
+	p.vocabKey()
+	p.wholeRotary()
+}
+
+// mlxGranite avoids a bug: mlx-vlm 0.8.6 applies embedding_multiplier to the prompt but not to
+// generated tokens. Only RMS norms read the residual stream, so dividing all of it by the multiplier
+// gives an equal model.
+func mlxGranite(c Config, o *ordered.Object) error {
+	if c.EmbeddingScale > 0 && c.EmbeddingScale != 1 {
+		o.Set("embedding_multiplier", pythonFloat(1))
+		o.Set("residual_multiplier", c.ResidualScale/c.EmbeddingScale)
+		o.Set("rms_norm_eps", c.NormEps/(c.EmbeddingScale*c.EmbeddingScale))
+	}
+	return c.notInMLX(c.HeadDim*c.Heads != c.Hidden, "head_dim")
 }

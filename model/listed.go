@@ -1,6 +1,8 @@
 package model
 
 import (
+	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -12,34 +14,59 @@ import (
 	"github.com/paretopress/paretopress/model/tokenizer"
 )
 
-// listed is what is known of a model whose structure no family of this package describes: the
-// tensor table of its GGUF file, or of the file that its folder is converted to.
-type listed struct {
+// table lists the tensors of a model in the [Config.GGUFLayout], in the order of its file.
+type table struct {
 	tensors  []TensorSpec
-	matrices []Module
-
-	structure  *Config // see Config.Structure; nil: not known
-	structured bool    // this belongs to such a configuration
-	// branches of such a configuration, if a block is not one attention and one MLP; else nil.
-	branches []Branch
-	// fusedExperts marks the blocks whose experts have gate and up in one stack.
-	fusedExperts map[int]bool
+	matrices []Module // those that can be quantized
+	only     bool     // No family describes the model.
 }
 
-// Listed reports whether the model is described by the table of its GGUF tensors and some numbers
-// of its metadata, 0 where they say nothing: see [OpenAny]. It then has no sub-blocks, and its
-// units have the names of their tensors. Whether the engine computes a model is [engine.Supports].
-func (c Config) Listed() bool { return c.listed != nil }
+// Listed reports whether no family describes the model, so that it is known only by the list of its
+// GGUF tensors and by some numbers of its metadata: see [OpenAny]. It then has no branches, the
+// engine cannot compute it, and it can only be quantized.
+func (c Config) Listed() bool { return c.table != nil && c.table.only }
+
+// Structure returns the configuration, and whether the model's arithmetic is known, which is the
+// opposite of [Config.Listed].
+func (c Config) Structure() (_ Config, known bool) { return c, !c.Listed() }
+
+// setTable gives the model of a family the table of its GGUF file.
+func (c *Config) setTable(g *gguf.File) error {
+	listing, err := listedConfig(g)
+	if err == nil {
+		c.table = &table{tensors: listing.table.tensors, matrices: listing.table.matrices}
+	}
+	return err
+}
+
+// tableMatrices returns the matrices of the table, with the roles and shapes that the branches give.
+func (c Config) tableMatrices() []Module {
+	known := map[string]Module{}
+	for _, br := range c.Branches() {
+		for _, m := range br.Modules {
+			known[m.Name] = m
+		}
+	}
+	all := slices.Clone(c.table.matrices)
+	for i, m := range all {
+		all[i] = cmp.Or(known[m.Name], m)
+	}
+	return all
+}
 
 // openListed opens a GGUF file as the list of its matrices. The checkpoint then owns the file.
-// Without a matrix in it, the error is why, with which the families refused the file.
+// why says why it fits no family, and is the error if the file has no matrix.
 func openListed(f *file, why error) (*Checkpoint, error) {
 	return openParts(f, func(c *Checkpoint, g *gguf.File) (err error) {
 		if c.config, err = listedConfig(g); err != nil {
 			return err
 		}
-		if len(c.config.listed.matrices) == 0 {
+		if len(c.config.table.matrices) == 0 {
 			return why
+		}
+		if f := ggufFamily(g); f != nil {
+			c.lost = append(c.lost, fmt.Sprintf("the file does not fit the family %s (%v), so llama.cpp has to evaluate it, "+
+				"and it can only be quantized", f.types[0], cause(why)))
 		}
 		c.tensors = byName(ggufWeights(g))
 		c.prepare(&tokenizer.GGUF{File: g, Rows: c.config.Vocab})
@@ -57,11 +84,11 @@ func listedConfig(g *gguf.File) (Config, error) {
 	number := func(key string) int { return most(g, arch+"."+key) }
 	c := Config{
 		Arch: arch, Hidden: number("embedding_length"), FFN: number("feed_forward_length"), MaxPositions: number("context_length"),
-		Heads: number("attention.head_count"), KVHeads: number("attention.head_count_kv"), TieEmbeddings: true, listed: &listed{},
+		Heads: number("attention.head_count"), KVHeads: number("attention.head_count_kv"), TieEmbeddings: true, table: &table{only: true},
 	}
 	mixed := slices.ContainsFunc(g.Tensors, func(t gguf.Tensor) bool { return t.Type != packed.F32 && isMatrix(t) })
 	for _, t := range g.Tensors {
-		c.listed.tensors = append(c.listed.tensors, TensorSpec{t.Name, t.Shape})
+		c.table.tensors = append(c.table.tensors, TensorSpec{t.Name, t.Shape})
 		outside := t.Name == ggmlEmbedding+weightSuffix || t.Name == ggmlHead+weightSuffix
 		// Who converts a model keeps in float32 what a runtime needs so, or what is too small to round.
 		if !isMatrix(t) || t.Type == packed.F32 && mixed && !outside {
@@ -81,22 +108,18 @@ func listedConfig(g *gguf.File) (Config, error) {
 		case ggmlHead + weightSuffix:
 			c.TieEmbeddings = false
 		}
-		c.listed.matrices = append(c.listed.matrices, m)
+		c.table.matrices = append(c.table.matrices, m)
 	}
 	if c.Experts = ggufExperts(g, arch); len(c.ExpertOutputs()) == 0 { // some dense models have the keys too
 		c.Experts = Experts{}
 	}
-	for i, m := range c.listed.matrices {
+	for i, m := range c.table.matrices {
 		if m.Name == c.HeadUnit() { // its input is the last hidden state
-			c.listed.matrices[i].Block = c.Layers
+			c.table.matrices[i].Block = c.Layers
 		}
 	}
-	c.listed.structure = structureOf(g, c)
 	return c, nil
 }
-
-// weightSuffix ends the names of tensors that inputs are multiplied by.
-const weightSuffix = ".weight"
 
 // blockName finds the number of a block in the name of a tensor.
 var blockName = regexp.MustCompile(`(?:^|\.)blk\.(\d+)\.`)

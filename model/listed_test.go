@@ -26,7 +26,7 @@ func writeGGUF(t *testing.T, g *modeltest.GGUF) string {
 func TestListed(t *testing.T) {
 	path, dir := writeGGUF(t, modeltest.Mixture()), t.TempDir()
 	for _, path := range []string{path, writeParts(t, modeltest.Mixture(), dir)[1]} {
-		if _, err := Open(path); !errors.Is(err, ErrUnsupported) || !strings.Contains(err.Error(), `architecture "qwen3moe"`) || !strings.Contains(err.Error(), "export") || strings.Contains(err.Error(), "\n") {
+		if _, err := Open(path); !errors.Is(err, ErrUnsupported) || !strings.Contains(err.Error(), "qwen3moe.novelty") || !strings.Contains(err.Error(), "export") || strings.Contains(err.Error(), "\n") {
 			t.Errorf("Open: %v", err)
 		}
 		ck, err := OpenAny(path)

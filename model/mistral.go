@@ -1,21 +1,15 @@
 package model
 
-import "github.com/paretopress/paretopress/internal/ordered"
-
 // mistral is llama with a sliding window.
 //
 // Jiang et al., Mistral 7B, arXiv 2310.06825.
 var mistral = family{
-	name: "mistral", class: "MistralForCausalLM", gguf: "llama", names: &llamaNames, pairs: true, kvHeads: 8, positions: 4096 * 32,
-	read: func(j *configJSON, c *Config) error {
-		c.SlidingWindow = j.SlidingWindow.or(4096, 0)
-		return nil
+	types: []string{"mistral"}, classes: []string{"MistralForCausalLM"}, gguf: "llama", units: checkpointNames,
+	defaults: Config{KVHeads: 8, MaxPositions: 131072, NormEps: 1e-6, RopeTheta: 1e4},
+	params: func(p *params) {
+		llamaParams(p)
+		p.ropeScaling()
+		p.row(param{json: "sliding_window", value: &p.SlidingWindow, def: 4096, null: 0})
 	},
-	write: func(c Config, o *ordered.Object) error {
-		o.Set("sliding_window", nil)
-		if c.SlidingWindow > 0 {
-			o.Set("sliding_window", c.SlidingWindow)
-		}
-		return nil
-	},
+	block: denseBlock, tensors: llamaTensors, mlx: &mlxFamily{},
 }

@@ -1,8 +1,9 @@
 package model
 
 import (
-	"maps"
-	"slices"
+	"errors"
+	"io/fs"
+	"math"
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/fault"
@@ -14,29 +15,13 @@ import (
 //
 // https://github.com/ml-explore/mlx-lm/tree/main/mlx_lm/models, as of 0.32
 type mlxFamily struct {
-	prefix  string // of all names
-	experts string // module of a block that has the stacks gate_proj, up_proj and down_proj
-	router  string // module of a block, if transformers has had other names for it
+	prefix       string // of all names
+	experts      string // module of a block that has the stacks gate_proj, up_proj and down_proj
+	appliedNorms bool   // Norms are stored as they are applied, although transformers subtracts 1.
 
 	// settings completes config.json, or refuses a model that mlx-lm would compute otherwise; nil:
 	// there is nothing to do.
-	settings func(c *Checkpoint, o *ordered.Object) error
-}
-
-// mlxFamilies has the families that mlx-lm knows, by their usual model_type.
-var mlxFamilies = map[string]mlxFamily{
-	"llama":       {},
-	"mistral":     {},
-	"qwen2":       {settings: mlxQwen},
-	"qwen3":       {settings: mlxQwen},
-	"gemma3_text": {settings: mlxGemma3},
-	"gpt2":        {settings: mlxGPT2},
-	"granitemoe":  {experts: "block_sparse_moe.switch_mlp", router: "block_sparse_moe.router.layer", settings: mlxGranite},
-	"mixtral":     {experts: "block_sparse_moe.switch_mlp", router: "block_sparse_moe.gate", settings: mlxMixtral},
-	"qwen3_moe":   {experts: "mlp.switch_mlp", settings: mlxQwen3MoE},
-	"qwen3_5":     {prefix: "language_model.", settings: mlxQwen35},
-	"qwen3_5_moe": {prefix: "language_model.", experts: "mlp.switch_mlp", settings: mlxQwen35},
-	"gemma4":      {experts: "experts.switch_glu", settings: mlxGemma4},
+	settings func(c Config, o *ordered.Object) error
 }
 
 // MLXFolder describes a model as a folder for mlx-lm.
@@ -63,45 +48,62 @@ type MLXTensor struct {
 // MLX describes the model as a folder for mlx-lm. The error matches [ErrUnsupported] if mlx-lm
 // cannot compute the model.
 func (c *Checkpoint) MLX() (out MLXFolder, err error) {
-	f, ok := mlxFamilies[c.config.Arch]
+	m, f := c.config, c.config.family()
 	switch {
-	case c.converted != nil:
-		f, ok = mlxFamilies[c.converted.family.names[0]]
-	case c.config.Listed():
-		return out, advise(fault.Unsupported("an MLX model cannot be made from a GGUF file of architecture %s", c.config.Arch),
-			"give the Hugging Face checkpoint, if its model_type is one of %s", strings.Join(slices.Sorted(maps.Keys(mlxFamilies)), ", "))
+	case m.Listed():
+		return out, advise(fault.Unsupported("an MLX model cannot be made from this GGUF file of architecture %s", m.Arch),
+			"give the Hugging Face checkpoint, if its model_type is one of %s", strings.Join(Families(), ", "))
+	case f.mlx == nil:
+		return out, fault.Unsupported("mlx-lm lacks architecture %s", f.types[0])
+	case m.Widths != nil && !f.layerWidths || m.Absent != nil && m.MTPLayers == 0:
+		return out, fault.Unsupported("mlx-lm cannot load this model of architecture %s: it needs the same parts and widths in every layer", m.Arch)
 	}
-	if !ok || !c.config.Listed() && (c.config.Widths != nil || slices.Contains(c.config.Absent, true)) {
-		return out, fault.Unsupported("mlx-lm cannot load this model of architecture %s: it needs the same parts and widths in every layer", c.config.Arch)
+	out.Settings, err = c.mlxSettings(f.mlx)
+	out.Tensors, out.BF16 = c.mlxTensors(f.mlx), c.inBF16()
+	return out, err
+}
+
+// mlxSettings returns the config.json for mlx-lm. It spells out what the source leaves to the
+// defaults of transformers, since mlx-lm has other defaults or none, and it has the names of
+// transformers 4, since many of mlx-lm's models ignore the newer ones.
+func (c *Checkpoint) mlxSettings(f *mlxFamily) (o ordered.Object, err error) {
+	data, err := c.ReadFile("config.json")
+	if err == nil {
+		o, err = ordered.Parse(data)
 	}
-	if out.Settings, err = c.mlxSettings(f); err != nil {
-		return out, err
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
 	}
-	if out.BF16 = c.inBF16(); c.converted != nil {
-		out.Tensors = c.mlxTensors(f)
-		return out, nil
+	for _, key := range []string{"quantization", "quantization_config", "compression_config"} {
+		o.Remove(key)
 	}
-	units := map[string]string{}
-	for _, m := range c.config.Matrices() {
-		units[m.Name+weightSuffix] = m.Name
+	classes := o.Get("architectures")
+	o, err = c.config.UpdatedJSON(o)
+	if f.prefix != "" && classes != nil { // The text model stays a part of the multimodal one.
+		o.Set("architectures", classes)
 	}
-	for _, spec := range c.config.Tensors() {
-		stored, t := c.config.FolderTensor(spec.Name), c.tensors[spec.Name]
-		if stored.Less != 0 {
-			t = t.mapped(func(x float32) float32 { return x - stored.Less })
-		}
-		name := strings.Replace(stored.Name, gpt2.folder.prefix, "model.", 1)
-		out.Tensors = append(out.Tensors, MLXTensor{Name: name, Shape: spec.Shape, Unit: units[spec.Name], Values: t.Weights()})
+	if err == nil && f.settings != nil {
+		err = f.settings(c.config, &o)
 	}
-	return out, nil
+	s := c.config.RopeScaling
+	own := s != nil && s.Type == "yarn" && (s.Fractional || math.Abs(s.Attention-1-0.1*math.Log(s.Factor)) > 1e-4)
+	return o, errors.Join(err, c.config.notInMLX(own, "YaRN with an attention_factor of its own or without truncate"))
+}
+
+// notInMLX refuses a model that has something which mlx-lm lacks.
+func (c Config) notInMLX(has bool, what string) error {
+	if !has {
+		return nil
+	}
+	return fault.Unsupported("%s, which mlx-lm does not implement in architecture %s", what, c.Arch)
 }
 
 // inBF16 reports whether the model is to be computed in bfloat16: if most of its 16-bit numbers are
 // such, or if it is a Gemma, whose activations overflow in binary16.
 func (c *Checkpoint) inBF16() bool {
 	tensors, bytes := c.tensors, map[string]int64{}
-	if c.converted != nil {
-		tensors = c.converted.stored
+	if c.stored != nil {
+		tensors = c.stored
 	}
 	for _, t := range tensors {
 		if a, ok := t.compressed.(affine); ok {
@@ -112,87 +114,49 @@ func (c *Checkpoint) inBF16() bool {
 	return bytes["BF16"] > bytes["F16"] || strings.HasPrefix(c.config.Arch, "gemma")
 }
 
-// mlxTensors undoes the conversion: matrices get the names and the order of rows and columns that
-// they have in the folder, and other tensors are taken from there.
-func (c *Checkpoint) mlxTensors(f mlxFamily) (list []MLXTensor) {
-	structure, _ := c.config.Structure()
-	v, spare, units := c.converted, structure.spareKeys(), map[string]bool{}
-	for _, m := range c.config.Matrices() {
-		units[m.Name] = true
+// mlxName returns mlx-lm's name for a tensor of a checkpoint.
+func mlxName(name string) string { return strings.Replace(name, "transformer.", "model.", 1) }
+
+// row returns how mlx-lm stores a tensor, given how checkpoints do.
+func (f *mlxFamily) row(name string, rows []tensorRow) tensorRow {
+	r := rows[0]
+	if part, ok := strings.CutSuffix(strings.TrimPrefix(Kind(name), "ffn_"), "_exps"); ok {
+		b, _ := BlockOf(name)
+		return tensorRow{checkpoint: llamaNames.of(b, f.experts+"."+part+"_proj.weight")}
 	}
-	for _, made := range v.made {
-		source, rows, cols := origin(v.origins[made.Name])
-		if source.Name == "" || spare[made.Name] || strings.HasPrefix(source.Name, "mtp.") {
+	if f.appliedNorms && r.values == plusOne {
+		r.values = nil
+	}
+	return r
+}
+
+// mlxTensors lists the tensors that the predictions depend on, as mlx-lm stores them.
+func (c *Checkpoint) mlxTensors(f *mlxFamily) (list []MLXTensor) {
+	required, units := shapesOf(c.config.required()), map[string]string{}
+	for _, m := range c.config.Matrices() {
+		units[WeightOf(m.Name)] = m.Name
+	}
+	for _, s := range c.config.storedTensors(f.row) {
+		source := c.tensors[s.Sources[0]]
+		t := MLXTensor{Name: f.prefix + mlxName(s.Name), Shape: s.Shape, Unit: units[source.Name], Values: s.Weights(source.Weights())}
+		switch {
+		case required[source.Name] == nil:
 			continue
-		}
-		made = c.tensors[made.Name] // with scales folded in, if this is such a view
-		b, _ := BlockOf(made.Name)
-		block, kind := f.prefix+v.block(b).from, Kind(made.Name)
-		t := MLXTensor{Name: f.prefix + source.Name, Shape: source.Shape, Values: source.Weights(), F32: strings.HasSuffix(source.Name, "A_log")}
-		if made.Folded() { // routers and norms take scales too
-			t.Values = made.Weights()
-		}
-		switch stack, ok := strings.CutSuffix(strings.TrimPrefix(kind, "ffn_"), "_exps"); {
-		case ok:
-			list = append(list, mlxStacks(block+f.experts, strings.Split(stack, "_"), made)...)
-			continue
-		case units[made.Name]:
-			t.Unit, t.Values, t.Rows, t.Cols = made.Name, made.Weights(), inverse(rows, made.Rows()), inverse(cols, made.Cols())
-		case kind == "ffn_gate_inp" && f.router != "":
-			t.Name = block + f.router + weightSuffix
-		case kind == "ssm_conv1d":
+		case t.Unit != "":
+			t.Values, t.Cols = source.Weights(), s.Cols
+			for r := 0; s.Row != nil && r < elements(s.Shape)/source.Cols(); r++ {
+				_, row := s.Row(r)
+				t.Rows = append(t.Rows, row)
+			}
+		case Kind(source.Name) == "ssm_conv1d":
 			t.Shape = []int{source.Rows(), source.Cols(), 1}
-		case strings.HasSuffix(kind, "_norm"): // as they are applied
-			t.Values = made.Weights()
+		case strings.HasSuffix(s.Name, "A_log"):
+			t.F32 = true
+			if original, ok := c.stored[s.Name]; ok { // The logarithm does not restore every bit.
+				t.Values = original.Weights()
+			}
 		}
 		list = append(list, t)
 	}
 	return list
-}
-
-// mlxStacks returns the stacks of a module's experts that a tensor holds: gate and up may share
-// one, in which each expert has its rows of both.
-func mlxStacks(module string, parts []string, t Tensor) (list []MLXTensor) {
-	width := t.Shape[1] / len(parts)
-	for i, part := range parts {
-		stack := MLXTensor{Name: module + "." + part + "_proj" + weightSuffix, Shape: []int{t.Shape[0], width, t.Cols()}, Unit: t.Name, Values: t.Weights()}
-		for r := 0; len(parts) > 1 && r < t.Shape[0]*width; r++ {
-			stack.Rows = append(stack.Rows, (r/width*len(parts)+i)*width+r%width)
-		}
-		list = append(list, stack)
-	}
-	return list
-}
-
-// origin returns the first tensor of the folder that a converted one is made of, and the source of
-// each row and column if they are reordered.
-func origin(t Tensor) (source Tensor, rows, cols func(int) int) {
-	for t.Name == "" {
-		a, ok := t.compressed.(*assembled)
-		if !ok {
-			break
-		}
-		if t = a.sources[0]; a.row != nil {
-			rows = a.row
-		}
-		if a.column != nil {
-			cols = a.column
-		}
-	}
-	return t, rows, cols
-}
-
-// inverse returns the inverse of a permutation of n numbers; nil if it changes nothing.
-func inverse(order func(int) int, n int) []int {
-	if order == nil {
-		return nil
-	}
-	back := make([]int, n)
-	for i := range back {
-		back[order(i)] = i
-	}
-	if slices.IsSorted(back) {
-		return nil
-	}
-	return back
 }

@@ -23,7 +23,7 @@ const dequantizeMLX = "use the model that it was made from or, if mlx-lm loads t
 // unpackMLX replaces x.weight, x.scales and x.biases by one tensor wherever MLX has quantized a
 // module, and reports whether there is any. Bits, group size and mode follow from the shapes and
 // types, since tools disagree on how config.json names a module, and some do not name it at all.
-func (c *Checkpoint) unpackMLX(settings []byte) (quantized bool, err error) {
+func (c *Checkpoint) unpackMLX() (quantized bool, err error) {
 	var columns map[string]int
 	for _, name := range slices.Sorted(maps.Keys(c.tensors)) {
 		module, t := strings.TrimSuffix(name, weightSuffix), c.tensors[name]
@@ -32,9 +32,7 @@ func (c *Checkpoint) unpackMLX(settings []byte) (quantized bool, err error) {
 			continue
 		}
 		if columns == nil {
-			if columns, err = c.inputWidths(settings); err != nil {
-				return false, err
-			}
+			columns = c.inputWidths()
 		}
 		// Stacks of experts and routers have names of their own in MLX.
 		cols := c.config.Hidden
@@ -54,20 +52,15 @@ func (c *Checkpoint) unpackMLX(settings []byte) (quantized bool, err error) {
 }
 
 // inputWidths returns the number of columns that config.json implies for each stored tensor.
-func (c *Checkpoint) inputWidths(settings []byte) (map[string]int, error) {
-	if f := conversionOf(settings); f != nil {
-		v, err := f.run(settings, nil)
-		if err != nil {
-			return nil, err
-		}
-		return v.columns, nil
-	}
+func (c *Checkpoint) inputWidths() map[string]int {
 	columns := map[string]int{}
-	for _, spec := range c.config.Tensors() {
-		name := strings.Replace(c.config.FolderTensor(spec.Name).Name, gpt2.folder.prefix, "model.", 1)
-		columns[name] = spec.Shape[len(spec.Shape)-1]
+	for _, spec := range c.config.required() {
+		rows, _ := c.config.rowsOf(spec.Name)
+		for _, r := range rows {
+			columns[mlxName(r.checkpoint)] = spec.Shape[len(spec.Shape)-1]
+		}
 	}
-	return columns, nil
+	return columns
 }
 
 // tensor infers the layout of a module whose rows have cols weights, and returns it as one tensor.

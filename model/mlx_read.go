@@ -32,21 +32,16 @@ func (c *Checkpoint) fromMLX() error {
 		case !t.decodable():
 		case (name == "lm_head.scales" || name == "lm_head.biases") && c.tensors["lm_head.weight"].Name == "":
 			delete(c.tensors, name) // copies of the tied embedding's, which only mlx-vlm needs
-		case c.config.Arch == gpt2.name && inside:
-			if len(t.Shape) == 2 && t.compressed == nil { // which keeps rename from transposing it
+		case c.config.family() == &gpt2 && inside:
+			if len(t.Shape) == 2 && t.compressed == nil { // which keeps it from being transposed
 				t = assemble(t.Shape, t).tensor()
 			}
-			move(short, t)
+			move("transformer."+short, t)
 		case mlxConvolution(t):
 			t.Shape, applied = []int{t.Shape[0], 1, t.Shape[1]}, true
 			move(name, t)
 		case stack == "down_proj.weight":
 			move(block+".experts.down_proj", t)
-			if router, ok := c.tensors[block+".router.layer.weight"]; ok {
-				delete(c.tensors, router.Name)
-				router.Name = block + ".router.weight"
-				c.tensors[router.Name] = router
-			}
 		case stack == "gate_proj.weight":
 			up := c.tensors[strings.Replace(name, "gate_proj", "up_proj", 1)]
 			if len(t.Shape) != 3 || !up.decodable() || !slices.Equal(up.Shape, t.Shape) {

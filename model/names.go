@@ -2,7 +2,7 @@ package model
 
 import (
 	"cmp"
-	"fmt"
+	"path"
 	"strconv"
 	"strings"
 )
@@ -32,40 +32,59 @@ var (
 
 // names are what a naming calls the parts that ggml calls otherwise.
 type names struct {
-	inside, outside map[string]string // parts in a block, and outside the blocks
-	block           string            // format of the prefix that names in a block have
+	block string            // precedes the number of a block
+	parts map[string]string // by ggml's names
 }
 
-// ggml names all parts as GGUF files do.
-var ggml = names{block: "blk.%d."}
+var (
+	// ggml names all parts as GGUF files do.
+	ggml = names{block: "blk."}
+	// llamaNames are those of Llama's checkpoints.
+	llamaNames = names{block: "model.layers.", parts: map[string]string{"attn": "self_attn", "ffn": "mlp"}}
+)
+
+func init() {
+	for _, r := range llamaTensors {
+		llamaNames.parts[r.gguf] = r.checkpoint
+	}
+}
 
 // of returns the name of a part, in a block or, with a negative number, outside the blocks.
 func (n *names) of(block int, part string) string {
+	part = cmp.Or(n.parts[part], part)
 	if block < 0 {
-		return cmp.Or(n.outside[part], part)
+		return part
 	}
-	return fmt.Sprintf(n.block, block) + cmp.Or(n.inside[part], part)
+	return n.block + strconv.Itoa(block) + "." + part
 }
 
 // toGGML returns ggml's name of a tensor with a name of this naming, or "".
 func (n *names) toGGML(name string) string {
-	dot := strings.LastIndexByte(name, '.')
-	if dot < 0 {
-		return ""
-	}
-	part, kind, parts, prefix := name[:dot], name[dot:], n.outside, ""
-	before, _, _ := strings.Cut(n.block, "%d")
-	if rest, ok := strings.CutPrefix(part, before); ok {
+	kind, prefix := path.Ext(name), ""
+	part := strings.TrimSuffix(name, kind)
+	if rest, ok := strings.CutPrefix(part, n.block); ok {
 		number, in, _ := strings.Cut(rest, ".")
-		part, parts, prefix = in, n.inside, "blk."+number+"."
+		part, prefix = in, ggml.block+number+"."
 	}
-	for from, to := range parts {
-		if to == part {
+	for from, to := range n.parts {
+		if to == part && kind != "" {
 			return prefix + from + kind
 		}
 	}
 	return ""
 }
+
+// Suffixes of the two tensors of a module or a norm.
+const (
+	weightSuffix = ".weight"
+	biasSuffix   = ".bias"
+)
+
+// WeightOf returns the name of the tensor with a unit's weights.
+func WeightOf(unit string) string { return strings.TrimSuffix(unit, weightSuffix) + weightSuffix }
+
+// BiasOf returns the name of the tensor with a unit's bias, which the model need not have.
+func BiasOf(unit string) string { return strings.TrimSuffix(unit, weightSuffix) + biasSuffix }
 
 // splitTensor splits ggml's name of a tensor into its block, -1 for none, its part and what
 // follows: ".weight" or ".bias".
@@ -89,11 +108,28 @@ func splitTensor(name string) (block int, part, kind string, ok bool) {
 // name returns what the model calls a part, given by ggml's name, in a block or, with a negative
 // number, outside the blocks.
 func (c Config) name(block int, part string) string {
-	if c.Listed() {
-		return ggml.of(block, part)
+	if c.LikeLlama() {
+		return llamaNames.of(block, part)
 	}
-	return c.family().names.of(block, part)
+	return ggml.of(block, part)
 }
+
+// unit is like name for a matrix.
+func (c Config) unit(block int, part string) string {
+	if c.GGUFLayout() {
+		part += weightSuffix
+	}
+	return c.name(block, part)
+}
+
+// LikeLlama reports whether the model's units and tensors have the names of Llama's checkpoints.
+func (c Config) LikeLlama() bool { return c.table == nil && c.family().units == checkpointNames }
+
+// GGUFLayout reports whether the model has the tensors of its GGUF file, whatever it was opened
+// from: with the same names, types and order of rows, and with units that are named like their
+// tensors. [Checkpoint.Parts] then describes that file. Only Llama, Mistral, Qwen2, Qwen3, GPT-2 and
+// Gemma 3 have another layout. The layout does not limit what can be done with a model.
+func (c Config) GGUFLayout() bool { return c.table != nil || c.family().units == tensorNames }
 
 // LastNorm returns the name of the norm after the last block, without ".weight".
 func (c Config) LastNorm() string { return c.name(-1, ggmlNorm) }
@@ -146,6 +182,6 @@ func GGUFName(name string) string {
 // ffn_down, token_embd or output, by the name of one as a unit or as a tensor. It is "" if llama.cpp
 // has no name for it.
 func Kind(name string) string {
-	_, part, _, _ := splitTensor(GGUFName(strings.TrimSuffix(name, weightSuffix) + weightSuffix))
+	_, part, _, _ := splitTensor(GGUFName(WeightOf(name)))
 	return part
 }

@@ -1,6 +1,10 @@
 package model
 
-import "github.com/paretopress/paretopress/internal/ordered"
+import (
+	"github.com/paretopress/paretopress/internal/ordered"
+	"slices"
+	"strings"
+)
 
 // Most sizes of Gemma 3, Gemma 4 and Qwen3.5 also read pictures, and some sound. In their folders
 // the text model is a part of another, in config.json as in the names of the tensors.
@@ -8,7 +12,8 @@ import "github.com/paretopress/paretopress/internal/ordered"
 // textConfig returns the config.json of the text model in such a folder, and any other unchanged.
 func textConfig(data []byte) (text []byte, nested bool) {
 	all, err := ordered.Parse(data)
-	converted := conversionOf(data) != nil
+	f := familyOf(strings.Trim(string(all.Get("model_type")), `"`))
+	converted := f != nil && f.units == tensorNames
 	if err != nil || !converted && string(all.Get("model_type")) != `"gemma3"` {
 		return data, false
 	}
@@ -37,8 +42,8 @@ func textConfig(data []byte) (text []byte, nested bool) {
 			}
 		}
 	} else {
-		o.Set("architectures", []string{gemma3.class})
-		o.Set("model_type", gemma3.name)
+		o.Set("architectures", gemma3.classes)
+		o.Set("model_type", gemma3.textType())
 		// The defaults of transformers, which the model of 4B relies on.
 		missing("hidden_size", 2304)
 		missing("intermediate_size", 9216)
@@ -59,4 +64,21 @@ func declaresEncoder(data []byte) bool {
 	vision, _ := ordered.Parse(all.Get("vision_config"))
 	audio, _ := ordered.Parse(all.Get("audio_config"))
 	return len(vision)+len(audio) > 0
+}
+
+// nestText moves the settings of a text model into text_config, as a multimodal checkpoint has them.
+// mlx-lm reads both forms of Qwen3.5's config.json, but mlx-vlm only this one.
+func nestText(text ordered.Object, modelType string) (outer ordered.Object) {
+	for _, m := range slices.Clone(text) {
+		switch m.Key {
+		case "architectures", "dtype", "torch_dtype":
+			outer.Set(m.Key, m.Value)
+			text.Remove(m.Key)
+		case "model_type", "tie_word_embeddings", "vocab_size", "bos_token_id", "eos_token_id", "pad_token_id":
+			outer.Set(m.Key, m.Value)
+		}
+	}
+	outer.Set("model_type", modelType)
+	outer.Set("text_config", text)
+	return outer
 }

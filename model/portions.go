@@ -14,14 +14,10 @@ import (
 // and for one that the model lacks.
 func (c Config) Branch(unit string) (br Branch, ok bool) {
 	b, in := BlockOf(unit)
-	if !in || b < 0 || b >= c.Layers || c.Listed() {
+	if !in || b < 0 || b >= c.Layers {
 		return Branch{}, false
 	}
-	for _, sub := range Subs {
-		if !c.Has(b, sub) {
-			continue
-		}
-		br = c.branch(b, sub)
+	for _, br := range c.branchesOf(b) {
 		if br.Name == unit || slices.ContainsFunc(br.Modules, func(m Module) bool { return m.Name == unit }) {
 			return br, true
 		}

@@ -1,9 +1,9 @@
 package model
 
 import (
+	"errors"
 	"slices"
 
-	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/ordered"
 )
 
@@ -11,52 +11,38 @@ import (
 //
 // Yang et al., Qwen2 Technical Report, arXiv 2407.10671.
 var qwen2 = family{
-	name: "qwen2", class: "Qwen2ForCausalLM", gguf: "qwen2", names: &llamaNames, qkvBias: true, kvHeads: 32, positions: 32768,
-	read:  readQwenWindow,
-	write: writeQwenWindow,
+	types: []string{"qwen2"}, classes: []string{"Qwen2ForCausalLM"}, gguf: "qwen2", units: checkpointNames,
+	defaults: Config{KVHeads: 32, MaxPositions: 32768, NormEps: 1e-6, RopeTheta: 1e4, QKVBias: true},
+	params:   qwenParams,
+	block:    denseBlock, tensors: llamaTensors, mlx: &mlxFamily{settings: mlxQwen},
 }
 
-// readQwenWindow reads the sliding window and the layers with full attention: those before
-// max_window_layers, or those given by layer_types.
-func readQwenWindow(j *configJSON, c *Config) error {
-	if j.UseSliding {
-		c.SlidingWindow = j.SlidingWindow.or(4096, 0)
+// qwenParams adds the sliding window to Llama's parameters. The layers with full attention are those
+// before max_window_layers, or those that layer_types gives.
+func qwenParams(p *params) {
+	llamaParams(p)
+	p.ropeScaling()
+	sliding := p.SlidingWindow > 0
+	p.rows([]param{{json: "use_sliding_window", value: &sliding}, {json: "sliding_window"}, {json: "attention_bias"}})
+	if sliding {
+		p.row(param{json: "sliding_window", value: &p.SlidingWindow, def: 4096, null: 0})
 	}
-	if c.SlidingWindow > 0 {
-		c.FullLayers = min(max(or(j.WindowLayers, 28), 0), c.Layers)
+	if p.SlidingWindow > 0 {
+		p.row(param{json: "max_window_layers", value: &p.FullLayers, def: 28})
+		p.FullLayers = min(max(p.FullLayers, 0), p.Layers)
 	}
-	if j.LayerTypes == nil {
-		return nil
+	if !p.has("layer_types") {
+		return
 	}
-	if len(j.LayerTypes) != c.Layers {
-		return fault.Malformed("%d layer_types for %d layers", len(j.LayerTypes), c.Layers)
+	windowed := p.layerTypes("sliding_attention", p.windowed())
+	first := slices.Index(append(windowed, true), true)
+	p.unsupportedIf(slices.Contains(windowed[first:], false), "layer_types with full attention after sliding attention")
+	p.malformedIf(first < p.Layers && p.SlidingWindow == 0, "layer_types with sliding attention, and no sliding_window")
+	if p.SlidingWindow > 0 {
+		p.FullLayers = first
 	}
-	first := slices.Index(j.LayerTypes, "sliding_attention")
-	if first < 0 {
-		first = c.Layers
-	}
-	for i, kind := range j.LayerTypes {
-		switch {
-		case kind != "full_attention" && kind != "sliding_attention":
-			return fault.Unsupported("layer type %q", kind)
-		case kind == "full_attention" && i > first:
-			return fault.Unsupported("layer_types with full attention after sliding attention")
-		}
-	}
-	if first < c.Layers && c.SlidingWindow == 0 {
-		return fault.Malformed("layer_types with sliding attention, and no sliding_window")
-	}
-	if c.SlidingWindow > 0 {
-		c.FullLayers = first
-	}
-	return nil
 }
 
-func writeQwenWindow(c Config, o *ordered.Object) error {
-	o.Set("use_sliding_window", c.SlidingWindow > 0)
-	if c.SlidingWindow > 0 {
-		o.Set("sliding_window", c.SlidingWindow)
-		o.Set("max_window_layers", c.FullLayers)
-	}
-	return nil
+func mlxQwen(c Config, _ *ordered.Object) error {
+	return errors.Join(c.notInMLX(c.SlidingWindow > 0, "a sliding window"), c.notInMLX(c.OutBias, "attention_bias"))
 }

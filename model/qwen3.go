@@ -1,18 +1,14 @@
 package model
 
-import "github.com/paretopress/paretopress/internal/ordered"
-
-// qwen3 normalises the heads of queries and keys.
+// qwen3 normalizes the heads of queries and keys.
 //
 // Yang et al., Qwen3 Technical Report, arXiv 2505.09388.
 var qwen3 = family{
-	name: "qwen3", class: "Qwen3ForCausalLM", gguf: "qwen3", names: &llamaNames, qkNorm: true, kvHeads: 32, headDim: 128, positions: 32768,
-	read: func(j *configJSON, c *Config) error {
-		c.QKVBias, c.OutBias = j.AttentionBias, j.AttentionBias
-		return readQwenWindow(j, c)
+	types: []string{"qwen3"}, classes: []string{"Qwen3ForCausalLM"}, gguf: "qwen3", units: checkpointNames,
+	defaults: Config{KVHeads: 32, HeadDim: 128, MaxPositions: 32768, NormEps: 1e-6, RopeTheta: 1e4, QKNorm: true},
+	params: func(p *params) {
+		qwenParams(p)
+		p.attentionBias()
 	},
-	write: func(c Config, o *ordered.Object) error {
-		o.Set("attention_bias", c.OutBias)
-		return writeQwenWindow(c, o)
-	},
+	block: denseBlock, tensors: llamaTensors, mlx: &mlxFamily{settings: mlxQwen},
 }

@@ -2,8 +2,11 @@ package model
 
 import (
 	"cmp"
+	"fmt"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/ordered"
 )
 
 // ropeJSON is rope_scaling with the names of transformers 4 (type, later rope_type), or
@@ -31,54 +34,54 @@ type ropeJSON struct {
 // kind returns the type of the scaling, "" for none.
 func (r ropeJSON) kind() string { return cmp.Or(r.Type, r.OldType) }
 
-// ropeMember returns the member that transformers reads: rope_scaling, if somebody added it to a
+// layerRopes is rope_parameters in a family whose sliding and full layers differ.
+type layerRopes struct {
+	Full    ropeJSON `json:"full_attention"`
+	Sliding ropeJSON `json:"sliding_attention"`
+}
+
+// ropeSettings returns the key that transformers reads: rope_scaling, if somebody added it to a
 // configuration that has rope_parameters.
-func (j *configJSON) ropeMember() *ropeJSON {
-	if j.RopeScaling == nil || *j.RopeScaling == (ropeJSON{}) {
-		return j.RopeParameters
+func (p *params) ropeSettings() ropeJSON {
+	var scaling, parameters ropeJSON
+	p.get("rope_scaling", &scaling)
+	p.get("rope_parameters", &parameters)
+	if scaling == (ropeJSON{}) {
+		return parameters
 	}
-	return j.RopeScaling
+	if theta := or(parameters.Theta, p.RopeTheta); theta != p.RopeTheta && scaling.Theta == nil && !p.has("rope_theta") {
+		err := fault.Malformed("rope_scaling is set together with rope_parameters, whose rope_theta %v transformers then ignores", theta)
+		p.fail(advise(err, "move the members of rope_scaling into rope_parameters"))
+	}
+	p.malformedIf(scaling.kind() == "", "rope_scaling has no rope_type")
+	return scaling
 }
 
-// rotated returns the share of a head that is rotated, given its default.
-func (j *configJSON) rotated(def float64) float64 {
-	if r := j.ropeMember(); r != nil && r.Partial != nil {
-		return *r.Partial
-	}
-	return or(j.PartialRotary, def)
+// rotatedShare returns the share of a head that config.json rotates, given its default.
+func (p *params) rotatedShare(share float64) float64 {
+	p.get("partial_rotary_factor", &share)
+	return or(p.ropeSettings().Partial, share)
 }
 
-// rope sets the base and the scaling of the rotary frequencies in c.
-func (j *configJSON) rope(c *Config) error {
-	r := j.ropeMember()
-	if r == nil {
-		return nil
-	}
-	if p := j.RopeParameters; r != p && p != nil && p.Theta != nil && r.Theta == nil && j.RopeTheta == nil && *p.Theta != c.RopeTheta {
-		return advise(fault.Malformed("rope_scaling is set together with rope_parameters, whose rope_theta %v transformers then ignores", *p.Theta), "move the members of rope_scaling into rope_parameters")
-	}
-	c.RopeTheta = or(r.Theta, c.RopeTheta)
-	positions := or(j.OriginalMax, or(r.Positions, 0))
+// readRopeJSON sets the base and the scaling of the rotary frequencies.
+func (p *params) readRopeJSON(r ropeJSON) {
+	p.RopeTheta = p.rounded(or(r.Theta, p.RopeTheta))
+	positions := or(r.Positions, 0)
+	p.get("original_max_position_embeddings", &positions)
 	switch kind := r.kind(); kind {
-	case "":
-		if r != j.RopeParameters {
-			return fault.Malformed("rope_scaling has no rope_type")
-		}
-	case "default":
+	case "", "default":
 	case "dynamic": // changes the frequencies only beyond MaxPositions
 	case "linear":
-		c.RopeScaling = &RopeScaling{Type: kind, Factor: or(r.Factor, 0)}
+		p.RopeScaling = &RopeScaling{Type: kind, Factor: or(r.Factor, 0)}
 	case "llama3": // with the defaults of Llama 3.1, as in llama.cpp's converter
-		c.RopeScaling = &RopeScaling{
+		p.RopeScaling = &RopeScaling{
 			Type: kind, Factor: or(r.Factor, 8), LowFreqFactor: or(r.Low, 1), HighFreqFactor: or(r.High, 4), OriginalMaxPositions: cmp.Or(positions, 8192),
 		}
 	case "yarn":
-		c.RopeScaling = r.yarn(cmp.Or(positions, c.MaxPositions), c.MaxPositions)
-		c.extendPositions()
+		p.RopeScaling = r.yarn(cmp.Or(positions, p.MaxPositions), p.MaxPositions)
 	default:
-		return fault.Unsupported("rope scaling of type %q (default, linear, dynamic, llama3 and yarn are supported)", kind)
+		p.fail(fault.Unsupported("rope scaling of type %q (default, linear, dynamic, llama3 and yarn are supported)", kind))
 	}
-	return nil
 }
 
 // yarn returns the scaling with the defaults of transformers.
@@ -97,4 +100,50 @@ func (r *ropeJSON) yarn(original, positions int) *RopeScaling {
 		s.Attention = yarnAttention(s.Factor, 1)
 	}
 	return s
+}
+
+// ropeJSON returns rope_scaling. GGUF files store the scaling of Llama 3 as one factor for each
+// frequency, so this searches for the original parameters among those that models use.
+func (c Config) ropeJSON() (any, error) {
+	s := c.RopeScaling
+	if s == nil {
+		return nil, nil
+	}
+	var o ordered.Object
+	llama3 := func(s *RopeScaling) ordered.Object {
+		o.Set("rope_type", "llama3")
+		o.Set("factor", s.Factor)
+		o.Set("low_freq_factor", s.LowFreqFactor)
+		o.Set("high_freq_factor", s.HighFreqFactor)
+		o.Set("original_max_position_embeddings", s.OriginalMaxPositions)
+		return o
+	}
+	switch s.Type {
+	case "linear":
+		o.Set("rope_type", "linear")
+		o.Set("factor", s.Factor)
+		return o, nil
+	case "llama3":
+		return llama3(s), nil
+	case "yarn":
+		o.Set("rope_type", "yarn")
+		o.Set("factor", s.Factor)
+		o.Set("original_max_position_embeddings", s.OriginalMaxPositions)
+		o.Set("attention_factor", s.Attention)
+		o.Set("beta_fast", s.BetaFast)
+		o.Set("beta_slow", s.BetaSlow)
+		if s.Fractional {
+			o.Set("truncate", false)
+		}
+		return o, nil
+	}
+	want := c.InvFreq()
+	for _, original := range []int{8192, 4096, 2048, 16384, 32768, 65536, 131072} {
+		try := c
+		try.RopeScaling = &RopeScaling{Type: "llama3", Factor: float64(slices.Max(s.Factors)), LowFreqFactor: 1, HighFreqFactor: 4, OriginalMaxPositions: original}
+		if slices.EqualFunc(want, try.InvFreq(), func(a, b float32) bool { return a-b <= 1e-5*b && b-a <= 1e-5*b }) {
+			return llama3(try.RopeScaling), nil
+		}
+	}
+	return nil, fmt.Errorf("the factors of tensor rope_freqs.weight are not a rope_scaling that transformers has")
 }

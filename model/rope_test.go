@@ -61,15 +61,12 @@ func TestYaRNOfGGUF(t *testing.T) {
 		{Type: "yarn", Factor: 4, OriginalMaxPositions: 2048, BetaFast: 32, BetaSlow: 1, Attention: yarnAttention(4, 1)},
 		{Type: "yarn", Factor: 2, OriginalMaxPositions: 4096, BetaFast: 16, BetaSlow: 2, Attention: 1, Fractional: true},
 	} {
-		g := modeltest.NewGGUF(modeltest.Families()["qwen2"])
-		Config{RopeScaling: &want}.writeYarn(func(key string, value any) { g.Set("qwen2."+key, value) })
-		g.Set("qwen2.rope.scaling.type", "yarn")
-		g.Set("qwen2.rope.scaling.factor", float32(want.Factor))
-		ck, err := openGGUFOf(t, g)
+		c, err := ParseConfig(modeltest.Families()["qwen2"].ConfigJSON())
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := ck.Config()
+		c.RopeScaling = &want
+		got := throughGGUF(t, c)
 		if s := *got.RopeScaling; math.Abs(s.Attention-want.Attention) > 1e-6 {
 			t.Errorf("attention factor %v, want %v", s.Attention, want.Attention)
 		}

@@ -12,7 +12,8 @@ import (
 // result is the same without them. Any other tensor that the configuration does not require gets a
 // warning or an error: see [Checkpoint.leaveOutExtras].
 var unread = []string{
-	".rotary_emb.inv_freq", // follow from the configuration; old versions of transformers stored them
+	".rotary_emb.inv_freq",            // follow from the configuration; old versions of transformers stored them
+	".attn.bias", ".attn.masked_bias", // GPT-2's causal masks
 	// How activations were rounded, see [Checkpoint.RoundedInputs].
 	".input_scale", ".input_zero_point", ".output_scale", ".output_zero_point",
 }
@@ -24,23 +25,6 @@ var unreadGGUF = []string{".attn_rot_embd.weight", ".attn_rot_embd"}
 // endsInAny reports whether a name ends in one of a list.
 func endsInAny(name string, ends []string) bool {
 	return slices.ContainsFunc(ends, func(end string) bool { return strings.HasSuffix(name, end) })
-}
-
-// checkUnread returns an error that names the first tensor that is neither required by the
-// configuration nor without effect.
-func (c *Checkpoint) checkUnread() error {
-	required := map[string]bool{}
-	for _, t := range c.config.Tensors() {
-		required[t.Name] = true
-	}
-	var odd []string
-	for name := range c.tensors {
-		same := name == c.config.OwnHeadUnit()+".weight" && c.config.TieEmbeddings // or decideHead had found a difference
-		if !required[name] && !same && !endsInAny(name, unread) && !c.placeholder(name) {
-			odd = append(odd, name)
-		}
-	}
-	return c.leaveOutExtras(odd)
 }
 
 // oddTensors returns the error for tensors that are no part of the model, if there are any.
@@ -72,7 +56,7 @@ func (c *Checkpoint) placeholder(name string) bool {
 // count and not tie_word_embeddings, as in transformers 5 and llama.cpp's converter. If they have
 // only one of them, a tied model uses it for both.
 func (c *Checkpoint) decideHead() {
-	first, last := c.config.EmbeddingUnit()+".weight", c.config.OwnHeadUnit()+".weight"
+	first, last := c.config.FolderTensor(ggmlEmbedding+weightSuffix).Name, Head+weightSuffix
 	embedding, head := c.tensors[first], c.tensors[last]
 	switch {
 	case !c.config.TieEmbeddings || head.Name == "":

@@ -94,7 +94,7 @@ func (c Config) checkWidths() error {
 }
 
 // Narrows reports whether the sub-blocks of the model can have fewer heads and channels.
-func (c Config) Narrows() bool { return !c.FusedQKV && !c.Ungated && !c.Listed() }
+func (c Config) Narrows() bool { return !c.FusedQKV && !c.Ungated && !c.GGUFLayout() }
 
 // Narrowed returns the configuration of the model with the widths of a candidate. Weights with
 // fewer rows or columns than the model's make an MLP with fewer channels, equally many in gate, up
@@ -109,12 +109,25 @@ func (c Config) Narrowed(cand Variant) (Config, error) {
 		widths[b] = c.Width(b)
 	}
 	for _, br := range c.Branches() {
+		if !slices.ContainsFunc(br.Modules, cand.resizes) {
+			continue
+		}
 		if err := c.narrow(&widths[br.Block], br, cand); err != nil {
 			return Config{}, err
 		}
 	}
 	c.SetWidths(widths)
 	return c, nil
+}
+
+// resizes reports whether the variant may give a module another shape.
+func (v Variant) resizes(m Module) bool {
+	r := v[m.Name]
+	if r.Weights == nil || r.Bias != nil {
+		return r.Bias != nil
+	}
+	rows, cols := r.Weights.Shape()
+	return rows != m.Rows || cols != m.Cols
 }
 
 // narrow sets w to the width of one sub-block.

@@ -82,7 +82,7 @@ func findGrids(ck *model.Checkpoint, job jobs.Run, sizes Sizes) (map[string]sear
 // mixtures that were trained in that type do. Any other type of its size would round it again.
 func storedInMXFP4(ck *model.Checkpoint, job jobs.Run, sizes Sizes) map[string]search.Choice {
 	kept := map[string]search.Choice{}
-	if sizes.GGUF == nil || !ck.Config().Listed() || !slices.Contains(job.Types, packed.MXFP4.String()) {
+	if sizes.GGUF == nil || !ck.Config().GGUFLayout() || !slices.Contains(job.Types, packed.MXFP4.String()) {
 		return kept
 	}
 	for _, m := range ck.Config().Matrices() {

@@ -41,9 +41,8 @@ func ReadsFirst(m model.Module) bool {
 // InputBytes returns the size of a model's Gram matrices in a bank of an edition: 100 MB for
 // SmolLM2-135M, 8 GB for a model of 8 billion weights, and twice that in the first edition.
 func InputBytes(e level.Edition, c model.Config) (n int64) {
-	c, _ = c.Structure()
 	triangle := func(cols int) int64 { return bank.Inputs{Cols: cols, Bits: inputBits(e)}.Bytes() }
-	for _, m := range c.Modules() {
+	for _, m := range c.BranchModules() {
 		if ReadsFirst(m) {
 			n += triangle(m.Cols)
 		}
@@ -54,8 +53,7 @@ func InputBytes(e level.Edition, c model.Config) (n int64) {
 // ExpertInputBytes returns what the sums of single experts add to [InputBytes], after calibration
 // on so many tokens.
 func ExpertInputBytes(c model.Config, tokens int) (n int64) {
-	c, _ = c.Structure()
-	for _, m := range c.Modules() {
+	for _, m := range c.BranchModules() {
 		if ReadsFirst(m) && m.Count > 1 {
 			own := evaluator.HasOwnGrams(c.Experts, m.Cols, tokens)
 			n += bank.Inputs{Cols: m.Cols, Bits: bank.CorrelationBits, Experts: make([]int, m.Count), HasOwn: own, NoSum: true}.Bytes()

@@ -190,7 +190,7 @@ func (p *Pool) Calibrator(s *Slot) (*Slot, error) {
 
 func (s *Slot) calibratesItself() bool {
 	by, ok := s.Evaluator.(interface{ OnCard() bool })
-	return !ok || by.OnCard() || s.Config().Listed()
+	return !ok || by.OnCard() || s.Config().GGUFLayout()
 }
 
 // CalibratedBy is like [Slot.Computes] for [Pool.Calibrator].

@@ -97,13 +97,12 @@ func WorkOf(job jobs.Run, c model.Config) Work {
 // Ahead estimates what a run will take on a model that is not there yet: to calibrate, to price
 // levels from gradients and to build the levels of the first file.
 func Ahead(c model.Config, w Work) Outlook {
-	c, _ = c.Structure()
 	var weights, experts, products, squares, cubes float64 // sums over matrices and distinct inputs
 	input := func(cols, summed, factored int) {
 		n := float64(cols)
 		squares, cubes = squares+float64(summed)*n*n, cubes+float64(factored)*n*n*n
 	}
-	for _, m := range c.Modules() {
+	for _, m := range c.BranchModules() {
 		weights += float64(c.ActiveWeights(m))
 		stack := m.Count > 1
 		if stack {
@@ -161,7 +160,7 @@ func (o Outlook) Forecast(job jobs.Run, s *search.Space) Forecast {
 func memoryAhead(c model.Config, tokens int64) int64 {
 	weights, grams := make([]float64, c.Layers), make([]float64, c.Layers)
 	widest := float64(c.Hidden)
-	for _, m := range c.Modules() {
+	for _, m := range c.BranchModules() {
 		cols := float64(m.Cols)
 		if m.Count > 1 { // experts are decoded one by one, but their levels are held together
 			weights[m.Block] += float64(m.Rows) * cols * 2 * usualBits / 32

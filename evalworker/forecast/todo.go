@@ -183,9 +183,9 @@ func (p *planner) price(samples *price.Sampler) (priced bool, err error) {
 
 // build adds a round in which some levels are built: all of their rows, or the sampled ones.
 func (p *planner) build(levels map[string][]level.Level, samples *price.Sampler) error {
-	c, _ := p.slot.Config().Structure()
+	c := p.slot.Config()
 	modules := map[string]model.Module{} // without embeddings and head
-	for _, m := range c.Modules() {
+	for _, m := range c.BranchModules() {
 		modules[m.Name] = m
 	}
 	factored, pass := map[inputOrder]bool{}, false

@@ -85,7 +85,7 @@ func (h *Host) anySlot(ctx context.Context, r *rundir.Run) (*evaluator.Slot, err
 	key.Evaluator = llama.Name
 	if h.Peers == nil || !h.Peers.IsCopy(r.Folder) {
 		s, err := h.Acquire(ctx, ModelKey(r))
-		if err != nil || !s.Config().Listed() || s.Computes() != "" {
+		if err != nil || !s.Config().GGUFLayout() || s.Computes() != "" {
 			return s, err
 		}
 		h.Pool.Release(s) // the engine would calibrate experts in another way than the workers do

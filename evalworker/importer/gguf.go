@@ -76,7 +76,7 @@ var joinable = regexp.MustCompile(`\.attn_(?:q|k|v|qkv)\.bias$`)
 // checkTypes returns an error if a file stores matrices in a form that a level cannot hold.
 func checkTypes(ck, theirs *model.Checkpoint) error {
 	const instead = "import a file that was quantized from the model in 16 bits"
-	if theirs.Rotated() && (!ck.Config().Listed() || !ck.Rotated()) { // a listed model keeps its own rotation
+	if theirs.Rotated() && (!ck.Config().GGUFLayout() || !ck.Rotated()) { // a listed model keeps its own rotation
 		return errors.New("its matrices are stored rotated, which cannot be imported")
 	}
 	types := map[string]packed.GGMLType{}

@@ -53,14 +53,14 @@ type Searched struct {
 // Search is [CheckOn] with the target too, so that a forecast need not build the space again.
 func Search(ck *model.Checkpoint, job jobs.Run) (out Searched, err error) {
 	c := ck.Config()
-	if c.Listed() && job.Runtime().Format == "hf" {
+	if c.GGUFLayout() && job.Runtime().Format == "hf" {
 		return out, fault.Job("--deployable %s: %s can only be exported as GGUF or for MLX", job.Deployable, c.Family())
 	}
-	if c.Listed() && job.Space == jobs.SpaceDrop {
+	if c.GGUFLayout() && job.Space == jobs.SpaceDrop {
 		return out, fault.Job("--space %s: no layers can be dropped from %s", job.Space, c.Family())
 	}
 	if job.Heal != "" {
-		if c.Listed() && evaluator.InEngine(c) {
+		if c.GGUFLayout() && evaluator.InEngine(c) {
 			return out, fault.Job("--heal: %s cannot be fine-tuned", c.Family())
 		}
 		if !evaluator.InEngine(c) || job.Evaluator == jobs.EvaluatorLlama {

@@ -79,7 +79,7 @@ func (r *refiner) gradients(ctx context.Context, first int, enough func() bool) 
 // others take further passes.
 func (r *refiner) fitting(blocks []int) int {
 	bytes := int64(0)
-	for _, m := range r.config.Modules() {
+	for _, m := range r.config.BranchModules() {
 		if at := slices.Index(blocks, m.Block); at >= 0 {
 			if bytes += 4 * int64(m.Rows/m.Count) * int64(runOf(m)); bytes > r.Memory {
 				return max(1, at)
@@ -91,7 +91,7 @@ func (r *refiner) fitting(blocks []int) int {
 
 // addGradients adds the windows [from,to) to the sums of blocks.
 func (r *refiner) addGradients(ctx context.Context, b *bank.Bank, blocks []int, windows [][]int32, from, to int) error {
-	modules, runs := r.config.Modules(), map[string]int{}
+	modules, runs := r.config.BranchModules(), map[string]int{}
 	for _, m := range modules {
 		if slices.Contains(blocks, m.Block) {
 			runs[m.Name] = runOf(m)

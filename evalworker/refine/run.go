@@ -170,8 +170,7 @@ func stateBytes(c model.Config, tokens int64) int64 { return 3 * evaluator.Strea
 // states, and for half of each Gram matrix of gradients in 16 bits.
 func DiskBytes(c model.Config, tokens int64) int64 {
 	n := stateBytes(c, tokens)
-	c, _ = c.Structure()
-	for _, m := range c.Modules() {
+	for _, m := range c.BranchModules() {
 		n += int64(m.Rows/m.Count) * int64(runOf(m))
 	}
 	return n

@@ -77,8 +77,7 @@ func (w Work) Do(ctx context.Context, enough func() bool, report payload.Reporte
 
 // divide finds the matrices that are built again, and copies the levels of all others.
 func (r *refiner) divide() error {
-	listed := r.Slot.Config()
-	r.config, _ = listed.Structure()
+	r.config = r.Slot.Config()
 	r.byBlock = make([][]model.Module, r.config.Layers+1)
 	read, silent := map[string]model.Module{}, func(module string) bool { return r.Levels[module] == level.Drop }
 	for _, br := range r.config.Branches() {
@@ -91,7 +90,7 @@ func (r *refiner) divide() error {
 	if c := r.config; !c.TieEmbeddings {
 		read[c.HeadUnit()] = model.Module{Name: c.HeadUnit(), Block: c.Layers}
 	}
-	for _, matrix := range listed.Matrices() {
+	for _, matrix := range r.config.Matrices() {
 		l := r.Levels[matrix.Name].Weights()
 		if m, ok := read[matrix.Name]; ok && Improves(l) {
 			r.byBlock[m.Block] = append(r.byBlock[m.Block], m)

@@ -47,7 +47,7 @@ func ReadInputs(ctx context.Context, pool *evaluator.Pool, folder string, b *ban
 		return in, err
 	}
 	defer pool.Release(t.slot)
-	if t.slot.Config().Listed() {
+	if t.slot.Config().GGUFLayout() {
 		return in, fault.Job("architecture %s cannot be fine-tuned", t.slot.Config().Arch)
 	}
 	in.Model, in.Teacher = t.slot.Key.Digest, t.slot.Key.TeacherDigest

@@ -118,7 +118,7 @@ func (t *training) key() evaluator.Key {
 // load reads levels and examples and sets the options and targets.
 func (t *training) load(b *bank.Bank) (err error) {
 	c := t.slot.Config()
-	if c.Listed() {
+	if c.GGUFLayout() {
 		return fault.Job("%s cannot be fine-tuned", c.Family())
 	}
 	if t.job.Config != "" {

@@ -31,7 +31,7 @@ func WriteListed(ctx context.Context, pool *evaluator.Pool, in Input, why error,
 	}
 	defer func() { err = errors.Join(err, ck.Close()) }()
 	c := ck.Config()
-	if !c.Listed() {
+	if !c.GGUFLayout() {
 		return out, why
 	}
 	if in.Format != FormatGGUF || in.Bank != "" || in.Delta != "" || in.Text != "" || in.Dense != "" || in.Simulated {

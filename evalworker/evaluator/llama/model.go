@@ -107,7 +107,7 @@ func (m *Model) fill(ctx context.Context, child *llama.Process) error {
 	if err := child.Call(ctx, llama.MethodLoad, a, &weights); err != nil {
 		return err
 	}
-	m.pairs = model.GGUFPairs(file.arch) && !m.config.Listed()
+	m.pairs = model.GGUFPairs(file.arch) && !m.config.GGUFLayout()
 	m.weights, m.held, m.cache = map[string]llama.Weight{}, map[string]string{}, llama.CacheArgs{}
 	for _, w := range weights {
 		m.weights[w.Name] = w

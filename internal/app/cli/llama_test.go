@@ -59,7 +59,7 @@ func TestEvalWithoutLlama(t *testing.T) {
 	}
 	for want, args := range map[string][]string{
 		"evaluator engine does not support the model, and --llama: " + dir + " has no ": {"--llama", dir},
-		`unsupported: architecture "qwen3moe"`:                                          {"--evaluator", "engine"},
+		"unsupported: metadata key qwen3moe.novelty":                                    {"--evaluator", "engine"},
 		`--evaluator: "gpu" is neither engine nor llama`:                                {"--evaluator", "gpu"},
 	} {
 		r := call(t, dataEnv(t), append([]string{"eval", "--model", mixture, "--text", text, "--seq-len", "50"}, args...)...)

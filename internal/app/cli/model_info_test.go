@@ -35,7 +35,7 @@ func TestUnknownFamily(t *testing.T) {
 	}
 	for _, args := range [][]string{{"run", "--size", "1MB"}, {"run", "--size", "1MB", "--dry-run"}, {"finetune"}} {
 		r := call(t, env, append(args, "--model", model, "--text", text)...)
-		if r.code != 1 || strings.Count(r.err, "\n") != 1 || !strings.Contains(r.err, `architecture "qwen3moe"`) || !strings.Contains(r.err, "export --config") {
+		if r.code != 1 || strings.Count(r.err, "\n") != 1 || !strings.Contains(r.err, "qwen3moe.") || !strings.Contains(r.err, "export --config") {
 			t.Errorf("%v: exit code %d, %s", args, r.code, r.err)
 		}
 	}

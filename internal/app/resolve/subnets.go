@@ -91,7 +91,7 @@ func (rs *Resolver) setSubnetSize(ctx context.Context, job *jobs.Subnets) error 
 	if err != nil {
 		return err
 	}
-	if c := ck.Config(); c.Listed() {
+	if c := ck.Config(); c.GGUFLayout() {
 		return fmt.Errorf("nas cannot make %s narrower or shallower; use paretopress run --size to quantize it", c.Family())
 	}
 	whole := level.DenseBytes * ck.Config().Parameters()
