@@ -19,7 +19,7 @@ type attention struct {
 	window       int   // number of positions visible to a query, itself included; 0: all before it
 	qNorm, kNorm *norm // of each head, before rotation; nil: none
 	fused        bool  // one module computes queries, keys and values
-	gated        bool  // see splitGates
+	gates        gating
 	rotary       *rotary
 	valueNorm    *norm // of each head; nil: none
 	// reading is the number of modules that read the residual stream. Without a module of values,
@@ -33,14 +33,19 @@ type attention struct {
 func (m *Model) loadAttention(ck *model.Checkpoint, of model.Branch) (_ *attention, err error) {
 	c := m.config
 	a := &attention{
-		dim: c.HeadDimOf(of.Block), window: c.Window(of.Block), fused: c.FusedQKV, gated: c.GatedAttention, rotary: m.rotaries[0],
+		dim: c.HeadDimOf(of.Block), window: c.Window(of.Block), fused: c.FusedQKV, rotary: m.rotaries[0],
 		reading: len(of.Modules) - 1, shared: m.carries.keys[cmp.Or(of.KeysFrom, of.Name)], reuses: of.KeysFrom != "",
 	}
 	if a.window > 0 {
 		a.rotary = m.rotaries[1]
 	}
 	if !c.Rotates(of.Block) {
-		a.rotary = &rotary{scale: a.rotary.scale, still: true}
+		a.rotary = &rotary{scale: a.rotary.scale, head: a.dim}
+	}
+	if c.GatedAttention {
+		a.gates = gatesInQueries
+	} else if a.reading > moduleGates {
+		a.gates = gatesInModule
 	}
 	if c.ValueNorm {
 		a.valueNorm = &norm{weight: ones(nil, a.dim), eps: float32(c.NormEps)}
@@ -56,10 +61,11 @@ const (
 	moduleQ = iota
 	moduleK
 	moduleV
+	moduleGates
 )
 
 func (a *attention) inputs() [][]int {
-	return [][]int{[]int{moduleQ, moduleK, moduleV}[:a.reading], {a.reading}}
+	return [][]int{[]int{moduleQ, moduleK, moduleV, moduleGates}[:a.reading], {a.reading}}
 }
 
 func (a *attention) norms() []*norm {
@@ -72,7 +78,7 @@ func (a *attention) forward(ctx context.Context, p *pass) error {
 	if p.b.kv.headDim != a.dim {
 		p.b.kv.reset(p.m, a.dim, p.b.windows)
 	}
-	if a.gated {
+	if a.gates != noGates {
 		p.b.gates.reset(p.b.rows, len(p.extent.heads)*a.dim)
 	}
 	if err := p.each(ctx, func(r rowBlock, s *scratch) { a.project(p, r, s) }); err != nil {
@@ -106,7 +112,7 @@ func (a *attention) project(p *pass, r rowBlock, s *scratch) {
 			copy(s.v[i*kvWidth:], row[width+kvWidth:])
 		}
 	} else {
-		if a.gated {
+		if a.gates == gatesInQueries {
 			s.qkv = grow(s.qkv, blockRows*2*width)
 			p.apply(moduleQ, s.qkv, 2*width, 2*width, &in, r.n)
 			for i := range r.n {
@@ -115,8 +121,11 @@ func (a *attention) project(p *pass, r rowBlock, s *scratch) {
 		} else {
 			p.apply(moduleQ, q, ld, width, &in, r.n)
 		}
-		for i, dst := range [][]float32{s.k, s.v}[:a.reading-1] {
+		for i, dst := range [][]float32{s.k, s.v}[:min(a.reading, moduleGates)-1] {
 			p.apply(moduleK+i, dst, kvWidth, kvWidth, &in, r.n)
+		}
+		if a.gates == gatesInModule {
+			p.apply(moduleGates, b.gates.data[r.row*b.gates.ld:], b.gates.ld, width, &in, r.n)
 		}
 	}
 	for i := range r.n {
@@ -126,9 +135,10 @@ func (a *attention) project(p *pass, r rowBlock, s *scratch) {
 			copy(p.keep[1].row(r.row+i), s.k[i*kvWidth:])
 			copy(p.keep[2].row(r.row+i), s.v[i*kvWidth:])
 		}
-		a.rotary.rotate(row, a.qNorm, r.position(i))
+		turn := a.rotary.at(b, r, i)
+		turn.rotate(row, a.qNorm)
 		k, v, carried := s.k[i*kvWidth:][:kvWidth], s.v[i*kvWidth:][:kvWidth], a.shared.in(m.carried(b, r.row+i, 1))
-		if a.finishKeys(k, v, carried, r.position(i), nil); len(carried) > 0 && !a.reuses {
+		if a.finishKeys(k, v, carried, turn, nil); len(carried) > 0 && !a.reuses {
 			copy(carried[copy(carried, k):], v)
 		}
 		if c := p.cache.keys; c != nil {
@@ -140,7 +150,7 @@ func (a *attention) project(p *pass, r rowBlock, s *scratch) {
 		if c := p.cache.values; c != nil {
 			c.Round(v)
 		}
-		kernel.Scale(row, a.rotary.scale)
+		kernel.Scale(row, turn.scale)
 		if m.numerics != Exact {
 			for head := range p.extent.heads {
 				at := rows{bf16: b.q.bf16[head*m.headStride(d):], ld: b.q.ld}
@@ -160,7 +170,7 @@ func (a *attention) project(p *pass, r rowBlock, s *scratch) {
 // finishKeys makes the keys and values of a position what attention reads: from the outputs of
 // their modules, or from those that the position carries. plain, unless it is nil, gets the values
 // before their norm.
-func (a *attention) finishKeys(k, v, carried []float32, position int, plain []float32) {
+func (a *attention) finishKeys(k, v, carried []float32, turn rotation, plain []float32) {
 	if a.reuses {
 		copy(v, carried[copy(k, carried):])
 		return
@@ -168,7 +178,7 @@ func (a *attention) finishKeys(k, v, carried []float32, position int, plain []fl
 	if a.reading == moduleV {
 		copy(v, k)
 	}
-	a.rotary.rotate(k, a.kNorm, position)
+	turn.rotate(k, a.kNorm)
 	if copy(plain, v); a.valueNorm != nil {
 		for head := range slices.Chunk(v, a.dim) {
 			a.valueNorm.apply(head, head)
@@ -193,8 +203,8 @@ func (a *attention) attend(p *pass, r rowBlock, s *scratch) {
 	}
 	for i := range r.n {
 		row := s.ctx[i*ld:][:width]
-		if a.gated {
-			multiply(row, p.b.gates.row(r.row+i))
+		if a.gates != noGates {
+			applyGates(row, p.b.gates.row(r.row+i))
 		}
 		p.tap.record(1, r, i, 0, row)
 		if m.numerics != Exact {
@@ -209,7 +219,7 @@ func (a *attention) attend(p *pass, r rowBlock, s *scratch) {
 // rounds its input or adds a bias.
 func (a *attention) live(m *Model, w model.Width, choices []choice) (extent, []choice) {
 	headDim, all := a.dim, m.all(w)
-	if a.fused || a.gated || a.valueNorm != nil {
+	if a.fused || a.gates != noGates || a.valueNorm != nil {
 		return all, choices
 	}
 	for _, ch := range choices {
@@ -243,7 +253,7 @@ func (a *attention) live(m *Model, w model.Width, choices []choice) (extent, []c
 }
 
 func (a *attention) kept(_ *Model, w model.Width) []int {
-	if a.gated {
+	if a.gates != noGates {
 		return nil
 	}
 	return []int{w.Heads * a.dim, w.KVHeads * a.dim, w.KVHeads * a.dim}

@@ -194,6 +194,9 @@ func (m *Model) embed(b *batch, embedding choice) error {
 func (m *Model) embedToken(b *batch, at int, embedding choice, id int32, position int) error {
 	row, carried := b.x[at*m.config.Hidden:][:m.config.Hidden], m.carried(b, at, 1)
 	embedding.weights.DecodeRows(int(id), 1, row)
+	if m.tokenNorm != nil {
+		m.tokenNorm.apply(row, row)
+	}
 	if m.config.EmbeddingScale != 0 {
 		kernel.Scale(row, float32(m.config.EmbeddingScale))
 	}

@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/exact"
 	"github.com/paretopress/paretopress/internal/kernel"
@@ -14,13 +15,16 @@ import (
 // Su et al., RoFormer: Enhanced Transformer with Rotary Position Embedding, arXiv:2104.09864; pairs
 // are (i, i+HeadDim/2), as in Hugging Face transformers.
 type rotary struct {
-	inv      []float32 // [HeadDim/2] angle of a pair per position
+	inv      []float32 // [HeadDim/2] angle of a pair per position; empty if nothing is rotated
 	cos, sin []float32 // [positions x HeadDim/2]
 	scale    float32   // factor of the scores
-	still    bool      // nothing is rotated
 	head     int       // elements of a head, of which the first 2·len(inv) are rotated
 	paired   bool      // see model.Config.PairedHeads
 	factor   float32   // of the tables, and so of queries and keys: see model.Config.RopeAttention
+
+	original int     // context length before it was extended
+	long     *rotary // for windows that are longer than that; nil: the same
+	growth   float64 // see model.RopeScaling.QueryGrowth
 }
 
 // newRotaries returns the embeddings of layers without and with a sliding window.
@@ -30,10 +34,18 @@ func newRotaries(c model.Config) [2]*rotary {
 		scale = float32(c.AttentionScale)
 	}
 	if c.LearnedPositions {
-		t := &rotary{scale: scale, still: true}
+		t := &rotary{scale: scale, head: c.HeadDim}
 		return [2]*rotary{t, t}
 	}
 	all := &rotary{inv: c.InvFreq(), scale: scale, factor: c.RopeAttention(), paired: c.PairedHeads, head: c.HeadDim}
+	if s := c.RopeScaling; s != nil {
+		all.original, all.growth = s.OriginalMaxPositions, s.QueryGrowth
+	}
+	if inv := c.LongInvFreq(); inv != nil {
+		long := *all
+		long.inv = inv
+		all.long = &long
+	}
 	if c.LocalTheta == 0 {
 		return [2]*rotary{all, all}
 	}
@@ -43,8 +55,11 @@ func newRotaries(c model.Config) [2]*rotary {
 // extend extends the tables to positions 0 … n-1. The angle is rounded to float32 before its cosine
 // and sine are taken, as the reference implementations do.
 func (t *rotary) extend(n int) {
-	if t.still {
+	if len(t.inv) == 0 {
 		return
+	}
+	if t.long != nil && n > t.original {
+		t.long.extend(n)
 	}
 	for p := len(t.cos) / len(t.inv); p < n; p++ {
 		for _, inv := range t.inv {
@@ -55,31 +70,46 @@ func (t *rotary) extend(n int) {
 	}
 }
 
-// rotate applies the norm of the heads, if there is one, and the rotation of a position to every
-// head of a row. Where positions have embeddings it does nothing.
-func (t *rotary) rotate(row []float32, norm *norm, position int) {
-	if t.still {
-		return
+// rotation is what a position does to its queries and keys.
+type rotation struct {
+	cos, sin []float32 // for each rotated pair; empty if nothing is rotated
+	head     int       // elements of a head
+	paired   bool
+	scale    float32 // factor of the queries
+}
+
+// at returns the rotation of row i of a row block. With LongRoPE it depends on the length of the
+// row's window, as in transformers. The windows of one row block have the same length.
+func (t *rotary) at(b *batch, r rowBlock, i int) rotation {
+	if t.long != nil && len(b.windows[r.window]) > t.original {
+		t = t.long
 	}
-	d, pairs := t.head, len(t.inv)
-	cos := t.cos[position*pairs:][:pairs]
-	sin := t.sin[position*pairs:][:pairs]
-	for at := 0; at < len(row); at += d {
-		head := row[at:][:d]
+	position, pairs := r.position(i), len(t.inv)
+	from, to := position*pairs, (position+1)*pairs
+	turn := rotation{cos: t.cos[from:to], sin: t.sin[from:to], head: t.head, paired: t.paired, scale: t.scale}
+	if t.growth != 0 {
+		turn.scale *= float32(1 + float64(t.growth*exact.Log(float64(1+position/t.original))))
+	}
+	return turn
+}
+
+// rotate applies the norm, if there is one, and then the rotation to every head of a row.
+func (t rotation) rotate(row []float32, norm *norm) {
+	for head := range slices.Chunk(row, t.head) {
 		if norm != nil {
 			norm.apply(head, head)
 		}
-		t.turn(head, cos, sin)
+		t.turn(head, t.sin)
 	}
 }
 
-// turn rotates each pair of a head by its angle.
-func (t *rotary) turn(head, cos, sin []float32) {
-	if !t.paired {
-		kernel.Rope(head[:2*len(cos)], cos, sin)
+// turn rotates each pair of a head. Negated sines rotate it back.
+func (t rotation) turn(head, sin []float32) {
+	if !t.paired && len(sin) > 0 {
+		kernel.Rope(head[:2*len(sin)], t.cos, sin)
 		return
 	}
-	for i, c := range cos {
+	for i, c := range t.cos {
 		a, b := head[2*i], head[2*i+1]
 		head[2*i], head[2*i+1] = float32(a*c)-float32(b*sin[i]), float32(b*c)+float32(a*sin[i]) // never fused
 	}

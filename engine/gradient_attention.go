@@ -12,7 +12,7 @@ type attentionBackward struct {
 	dq, dk, dv     operand // gradients of q, k and v, the latter two summed over the heads of a group
 	headK, headV   operand // gradients for each query head separately
 	qkv            operand // queries, keys and values in one matrix, or queries and gates; later their gradients
-	gates          operand // after their sigmoid
+	gates          operand // later their sigmoids, and then their gradients
 }
 
 func (a *attention) backward(g *backward, step int, x []float32) error {
@@ -46,8 +46,10 @@ func (a *attention) backward(g *backward, step int, x []float32) error {
 	if a.fused {
 		t.qkv.reset(n, width+2*kvWidth)
 	}
-	if a.gated {
+	if a.gates == gatesInQueries {
 		t.qkv.reset(n, 2*width)
+	}
+	if a.gates != noGates {
 		t.gates.reset(n, width)
 	}
 	g.next.changed()
@@ -73,10 +75,10 @@ func (a *attention) again(g *backward, step int, x []float32, r rowBlock, s *scr
 	g.normed(x, &m.branches[step].norm, r)
 	if g.activations[step] == nil {
 		in := input{m: m, s: s, rows: g.in.read(m, r.row, r.n, &s.in), n: r.n}
-		parts := []*operand{&t.q, &t.k, &t.v}[:a.reading]
+		parts := []*operand{&t.q, &t.k, &t.v, &t.gates}[:a.reading]
 		if a.fused {
 			parts = []*operand{&t.qkv}
-		} else if a.gated {
+		} else if a.gates == gatesInQueries {
 			parts[moduleQ] = &t.qkv
 		}
 		for i, o := range parts {
@@ -90,17 +92,20 @@ func (a *attention) again(g *backward, step int, x []float32, r rowBlock, s *scr
 	t.dctx.product(r.row, r.n, g.weights[len(choices)-1].t, g.out.read(m, r.row, r.n, &s.in), false)
 	for i := range r.n {
 		q, k := t.q.row(r.row+i), t.k.row(r.row+i)
-		if a.gated {
+		if a.gates == gatesInQueries {
 			splitGates(q, t.gates.row(r.row+i), t.qkv.row(r.row+i), a.dim)
-			multiply(t.dctx.row(r.row+i), t.gates.row(r.row+i))
+		}
+		if a.gates != noGates {
+			applyGates(t.dctx.row(r.row+i), t.gates.row(r.row+i))
 		}
 		if a.qNorm != nil {
 			copy(t.plainQ.row(r.row+i), q)
 			copy(t.plainK.row(r.row+i), k)
 		}
-		a.rotary.rotate(q, a.qNorm, r.first+i)
-		a.finishKeys(k, t.v.row(r.row+i), a.shared.in(m.carried(g.b, r.row+i, 1)), r.first+i, t.plainV.optionalRow(r.row+i, a.valueNorm))
-		kernel.Scale(q, a.rotary.scale)
+		turn := a.rotary.at(g.b, r, i)
+		turn.rotate(q, a.qNorm)
+		a.finishKeys(k, t.v.row(r.row+i), a.shared.in(m.carried(g.b, r.row+i, 1)), turn, t.plainV.optionalRow(r.row+i, a.valueNorm))
+		kernel.Scale(q, turn.scale)
 	}
 }
 
@@ -129,12 +134,15 @@ func (a *attention) projectGrad(g *backward, step int, x []float32, group int, r
 			kernel.Add(dk[kv:][:d], t.headK.row(at)[j:][:d])
 			kernel.Add(dv[kv:][:d], t.headV.row(at)[j:][:d])
 		}
-		dq := t.dq.row(at)
-		kernel.Scale(dq, a.rotary.scale)
-		t.rotateGrad(a.rotary, dq, t.plainQ.optionalRow(at, a.qNorm), a.qNorm, r.first+i, &s.back)
-		a.keysGrad(t, at, a.shared.in(g.carried.row(at)), r.first+i, &s.back)
-		if a.gated { // which has norms too
-			t.gateGrad(t.plainQ.row(at), at, d)
+		dq, turn := t.dq.row(at), a.rotary.at(g.b, r, i)
+		kernel.Scale(dq, turn.scale)
+		turn.grad(dq, t.plainQ.optionalRow(at, a.qNorm), a.qNorm, &s.back)
+		a.keysGrad(t, at, a.shared.in(g.carried.row(at)), turn, &s.back)
+		if a.gates != noGates {
+			t.gateGrad(at)
+		}
+		if a.gates == gatesInQueries { // Such queries have a norm.
+			joinGates(t.qkv.row(at), t.plainQ.row(at), t.gates.row(at), d)
 		}
 	}
 	for i, o := range a.gradients(t, r) {
@@ -145,7 +153,7 @@ func (a *attention) projectGrad(g *backward, step int, x []float32, group int, r
 
 // keysGrad is the backward pass of finishKeys for a row. carried is the gradient of the keys and
 // values that the row carries.
-func (a *attention) keysGrad(t *attentionBackward, row int, carried []float32, position int, s *backwardScratch) {
+func (a *attention) keysGrad(t *attentionBackward, row int, carried []float32, turn rotation, s *backwardScratch) {
 	dk, dv := t.dk.row(row), t.dv.row(row)
 	if a.reuses {
 		kernel.Add(carried[:len(dk)], dk)
@@ -156,7 +164,7 @@ func (a *attention) keysGrad(t *attentionBackward, row int, carried []float32, p
 		kernel.Add(dk, carried[:len(dk)])
 		kernel.Add(dv, carried[len(dk):])
 	}
-	t.rotateGrad(a.rotary, dk, t.plainK.optionalRow(row, a.kNorm), a.kNorm, position, s)
+	turn.grad(dk, t.plainK.optionalRow(row, a.kNorm), a.kNorm, s)
 	for at := 0; at < len(dv) && a.valueNorm != nil; at += a.dim {
 		s.head = append(s.head[:0], dv[at:][:a.dim]...)
 		clear(dv[at:][:a.dim])
@@ -180,10 +188,10 @@ func (a *attention) gradients(t *attentionBackward, r rowBlock) []*operand {
 			}
 		}
 		return []*operand{&t.qkv}
-	case a.gated:
+	case a.gates == gatesInQueries:
 		return []*operand{&t.qkv, &t.plainK, &t.dv}
 	case a.qNorm != nil:
-		return []*operand{&t.plainQ, &t.plainK, &t.dv}[:a.reading]
+		return []*operand{&t.plainQ, &t.plainK, &t.dv, &t.gates}[:a.reading]
 	}
 	return []*operand{&t.dq, &t.dk, &t.dv}
 }

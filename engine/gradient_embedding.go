@@ -32,6 +32,9 @@ func (e *embeddingBackward) emit(g *backward) error {
 		}
 	}
 	e.take(g.b, &g.dy, float32(cmp.Or(c.EmbeddingScale, 1)))
+	if g.m.tokenNorm != nil {
+		e.beforeNorm(g.m.tokenNorm, g.plan.embedding)
+	}
 	if p := g.m.positions; p != nil && g.want(p.name) {
 		if err := g.emit(p.name, g.b.rows, c.MaxPositions, c.Hidden, positionGrad{e.dx, g.b}); err != nil {
 			return err
@@ -57,6 +60,18 @@ func (e *embeddingBackward) take(b *batch, dx *operand, scale float32) {
 		}
 	}
 	slices.SortStableFunc(e.order, func(a, b tokenUse) int { return cmp.Compare(a.id, b.id) })
+}
+
+// beforeNorm propagates the gradient back through the RMSNorm of the rows that were looked up.
+func (e *embeddingBackward) beforeNorm(n *norm, embedding choice) {
+	x, grad := make([]float32, e.dx.cols), make([]float32, e.dx.cols)
+	for _, u := range e.order {
+		row := e.dx.row(int(u.row))
+		embedding.weights.DecodeRows(int(u.id), 1, x)
+		copy(grad, row)
+		clear(row)
+		n.grad(row, grad, x, nil)
+	}
 }
 
 // positionGrad is the gradient of the embeddings of positions: the sum of the gradients of the

@@ -119,21 +119,17 @@ func (o *operand) optionalRow(i int, norm *norm) []float32 {
 	return o.row(i)
 }
 
-// rotateGrad is the backward pass of rotary.rotate for every head of a row. With a norm, plain is
-// replaced by the gradient of the norm's input, and row by parts of the gradient of its weight.
-func (a *attentionBackward) rotateGrad(t *rotary, row, plain []float32, norm *norm, position int, s *backwardScratch) {
-	if t.still {
-		return
-	}
-	d, pairs := t.head, len(t.inv)
-	cos := t.cos[position*pairs:][:pairs]
-	s.inverseSin = append(s.inverseSin[:0], t.sin[position*pairs:][:pairs]...)
+// grad is the backward pass of rotate. With a norm, plain is replaced by the gradient of the norm's
+// input, and row by parts of the gradient of its weight.
+func (t rotation) grad(row, plain []float32, norm *norm, s *backwardScratch) {
+	d := t.head
+	s.inverseSin = append(s.inverseSin[:0], t.sin...)
 	for i := range s.inverseSin {
 		s.inverseSin[i] = -s.inverseSin[i]
 	}
 	for at := 0; at < len(row); at += d {
 		head := row[at:][:d]
-		t.turn(head, cos, s.inverseSin)
+		t.turn(head, s.inverseSin)
 		if norm != nil {
 			s.head = grow(s.head, d)
 			clear(s.head)

@@ -115,11 +115,12 @@ func (t *mlpBackward) begin(g *backward, step int, parts ...*operand) {
 	g.in.reset(n, g.m.config.Hidden)
 	g.din.reset(n, g.m.config.Hidden)
 	t.act.reset(n, channels)
+	widths := g.m.branches[step].mixer.kept(g.m, g.plan.steps[step].width)
 	for i, o := range parts {
 		if kept != nil {
 			o.swap(&kept[i])
 		} else {
-			o.reset(n, channels)
+			o.reset(n, widths[i])
 		}
 	}
 	g.next.changed()

@@ -62,10 +62,22 @@ func ones(x []float32, n int) []float32 {
 
 func (plainMLP) kept(_ *Model, w model.Width) []int { return []int{w.FFN} }
 
-func (f plainMLP) backward(g *backward, step int, x []float32) error {
+func (plainMLP) backward(g *backward, step int, x []float32) error {
+	return g.twoModuleMLP(step, x, func(grad, up []float32, s *scratch) {
+		s.up = ones(s.up, len(up))
+		g.m.activateGrad(grad, up, s.up)
+	})
+}
+
+// activationGrad is the backward pass of the function between two modules, for one row. It replaces
+// grad, the gradient of the function's result, by that result, and its input by the input's gradient.
+type activationGrad func(grad, input []float32, s *scratch)
+
+// twoModuleMLP is the backward pass of an MLP that has two modules.
+func (g *backward) twoModuleMLP(step int, x []float32, between activationGrad) error {
 	t, br := &g.mlp, g.m.branches[step]
 	t.begin(g, step, &t.up)
-	if err := g.m.each(g.ctx, g.b, func(r rowBlock, s *scratch) { f.rowsGrad(g, step, x, r, s) }); err != nil {
+	if err := g.m.each(g.ctx, g.b, func(r rowBlock, s *scratch) { g.twoModuleRows(step, x, between, r, s) }); err != nil {
 		return err
 	}
 	if err := g.emitLinear(br.modules[1], g.weights[1].t == nil, g.out, &t.act); err != nil {
@@ -77,8 +89,8 @@ func (f plainMLP) backward(g *backward, step int, x []float32) error {
 	return g.emitNorm(&br.norm, &g.din, &g.bias)
 }
 
-// rowsGrad is the backward pass for a row block.
-func (plainMLP) rowsGrad(g *backward, step int, x []float32, r rowBlock, s *scratch) {
+// twoModuleRows is the part of twoModuleMLP that belongs to a row block.
+func (g *backward) twoModuleRows(step int, x []float32, between activationGrad, r rowBlock, s *scratch) {
 	m, t, up := g.m, &g.mlp, &g.weights[0]
 	g.normed(x, &m.branches[step].norm, r)
 	if g.activations[step] == nil {
@@ -87,8 +99,7 @@ func (plainMLP) rowsGrad(g *backward, step int, x []float32, r rowBlock, s *scra
 	}
 	t.act.product(r.row, r.n, g.weights[1].t, g.out.read(m, r.row, r.n, &s.in), false)
 	for i := r.row; i < r.row+r.n; i++ {
-		s.up = ones(s.up, t.up.cols)
-		m.activateGrad(t.act.row(i), t.up.row(i), s.up)
+		between(t.act.row(i), t.up.row(i), s)
 	}
 	g.din.product(r.row, r.n, up.t, t.up.read(m, r.row, r.n, &s.act), false)
 	g.normGrad(x, &m.branches[step].norm, r, s)

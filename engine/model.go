@@ -37,6 +37,7 @@ type Model struct {
 	checkpoint *model.Checkpoint
 	embedding  choice
 	head       choice
+	tokenNorm  *norm          // of the embeddings where they are looked up; nil: none
 	positions  *positions     // nil: none
 	branches   []*branch      // in forward order
 	idle       []model.Module // matrices without an effect: see model.Config.Idle
@@ -167,6 +168,9 @@ func (m *Model) load(ck *model.Checkpoint) error {
 		}
 		m.units[c.HeadUnit()] = true
 	}
+	if c.EmbeddingNorm {
+		m.tokenNorm = &norm{weight: ones(nil, c.Hidden), eps: float32(c.NormEps)}
+	}
 	if c.LearnedPositions {
 		if m.positions, err = loadPositions(ck, c); err != nil {
 			return err
@@ -214,6 +218,9 @@ func (m *Model) loadBranch(ck *model.Checkpoint, of model.Branch) (_ *branch, er
 	if br.after, err = m.optionalNorm(ck, of.After, c.Hidden); err != nil {
 		return nil, err
 	}
+	if br.after != nil && c.NormAfterEps != 0 {
+		br.after.eps = float32(c.NormAfterEps)
+	}
 	if of.Scale != "" {
 		if br.scale, err = vector(ck, of.Scale+".weight", 1); err != nil {
 			return nil, err
@@ -243,6 +250,8 @@ func (m *Model) loadBranch(ck *model.Checkpoint, of model.Branch) (_ *branch, er
 		br.mixer, err = m.loadPerLayer(ck, of, br)
 	case of.Sub == model.Attention:
 		br.mixer, err = m.loadAttention(ck, of)
+	case of.Modules[0].Role == model.GateUp:
+		br.mixer = fusedMLP{}
 	case c.Ungated:
 		br.mixer = plainMLP{}
 	default:

@@ -44,6 +44,8 @@ const (
 	Gate Role = "gate_proj"
 	Up   Role = "up_proj"
 	Down Role = "down_proj"
+
+	GateUp Role = "gate_up_proj" // all rows of the gate, and then those of up
 )
 
 // Inputs lists the linear modules of a sub-block in forward order, grouped by their input. Runtimes

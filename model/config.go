@@ -38,6 +38,8 @@ type Config struct {
 	LearnedPositions bool // each position has an embedding, and nothing is rotated
 
 	NormAfter      bool    // the output of each branch passes a norm before it is added
+	NormAfterEps   float64 // replaces NormEps in those norms; 0: NormEps
+	EmbeddingNorm  bool    // the embedding of a token passes an RMSNorm without weights
 	EmbeddingScale float64 // factor of the embeddings of tokens where they are looked up; 0: 1
 	AttentionScale float64 // factor of the products of queries and keys; 0: 1/sqrt(HeadDim)
 	ResidualScale  float64 // factor of each branch's output; 0: 1
@@ -208,5 +210,5 @@ func (c Config) check() error {
 	if err := c.checkWidths(); err != nil {
 		return err
 	}
-	return c.RopeScaling.check(c.HeadDim)
+	return c.RopeScaling.check(cmp.Or(c.RotaryDim, c.HeadDim))
 }

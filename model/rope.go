@@ -11,7 +11,7 @@ import (
 // RopeScaling changes the rotary frequencies to extend a model to more positions than it was first
 // trained for.
 type RopeScaling struct {
-	Type   string  // linear, llama3, yarn or factors
+	Type   string  // linear, llama3, yarn, longrope or factors
 	Factor float64 // divisor of every frequency (linear) or of the low ones (llama3, yarn)
 
 	// For Llama 3: wavelengths below OriginalMaxPositions/HighFreqFactor are unchanged, those above
@@ -30,6 +30,13 @@ type RopeScaling struct {
 	// Factors holds a divisor for each frequency (length HeadDim/2). GGUF files hold Llama 3's
 	// scaling in this form, as tensor rope_freqs.weight.
 	Factors []float32
+	// For LongRoPE (Ding et al., arXiv 2402.13753): LongFactors replace Factors in texts that are
+	// longer than OriginalMaxPositions. Attention applies to texts of any length.
+	LongFactors []float32
+
+	// QueryGrowth sharpens attention in long texts, as in Ministral 3. The query at position p is
+	// multiplied by 1 + QueryGrowth·ln(1 + ⌊p/OriginalMaxPositions⌋).
+	QueryGrowth float64
 }
 
 // InvFreq returns the rotary frequency of each rotated pair of a head, including
@@ -54,7 +61,7 @@ func (c Config) InvFreq() []float32 {
 		switch s.Type {
 		case "linear":
 			f[i] /= float32(s.Factor)
-		case "factors":
+		case "factors", "longrope":
 			f[i] /= s.Factors[i]
 		case "llama3":
 			f[i] = float32(s.llama3(float64(f[i])))
@@ -64,6 +71,16 @@ func (c Config) InvFreq() []float32 {
 		}
 	}
 	return f
+}
+
+// LongInvFreq returns the frequencies that replace those of [Config.InvFreq] in texts that are
+// longer than RopeScaling.OriginalMaxPositions. It returns nil unless the model uses LongRoPE.
+func (c Config) LongInvFreq() []float32 {
+	if c.RopeScaling == nil || c.RopeScaling.LongFactors == nil {
+		return nil
+	}
+	c.RopeScaling = &RopeScaling{Type: "factors", Factors: c.RopeScaling.LongFactors}
+	return c.InvFreq()
 }
 
 // LocalInvFreq returns the frequencies of layers with a sliding window.
@@ -116,7 +133,7 @@ func yarnAttention(factor, scale float64) float64 {
 
 // RopeAttention returns the number by which queries and keys are multiplied when they are rotated.
 func (c Config) RopeAttention() float32 {
-	if s := c.RopeScaling; s != nil && s.Type == "yarn" {
+	if s := c.RopeScaling; s != nil && (s.Type == "yarn" || s.Type == "longrope") {
 		return float32(s.Attention)
 	}
 	return 1
@@ -130,11 +147,25 @@ func (c *Config) extendPositions() {
 	}
 }
 
+func positive(x float64) bool { return x > 0 && x <= math.MaxFloat32 }
+
+// checkFactors checks that there is a valid divisor for each rotary pair.
+func checkFactors(name string, factors []float32, pairs int) error {
+	if len(factors) != pairs {
+		return fault.Malformed("%d %ss for %d rotary pairs", len(factors), name, pairs)
+	}
+	for i, f := range factors {
+		if !positive(float64(f)) {
+			return fault.Malformed("%s %d is %v, want a positive number", name, i, f)
+		}
+	}
+	return nil
+}
+
 func (s *RopeScaling) check(headDim int) error {
 	if s == nil {
 		return nil
 	}
-	positive := func(x float64) bool { return x > 0 && x <= math.MaxFloat32 }
 	switch s.Type {
 	case "linear":
 		if !positive(s.Factor) {
@@ -152,14 +183,12 @@ func (s *RopeScaling) check(headDim int) error {
 				s.Factor, s.BetaFast, s.BetaSlow, s.Attention, s.OriginalMaxPositions)
 		}
 	case "factors":
-		if len(s.Factors) != headDim/2 {
-			return fault.Malformed("%d rope factors for %d rotary pairs", len(s.Factors), headDim/2)
+		return checkFactors("rope factor", s.Factors, headDim/2)
+	case "longrope":
+		if !positive(s.Attention) || s.OriginalMaxPositions < 1 {
+			return fault.Malformed("longrope scaling has attention factor %v, original positions %d", s.Attention, s.OriginalMaxPositions)
 		}
-		for i, f := range s.Factors {
-			if !positive(float64(f)) {
-				return fault.Malformed("rope factor %d is %v, want a positive number", i, f)
-			}
-		}
+		return cmp.Or(checkFactors("short_factor", s.Factors, headDim/2), checkFactors("long_factor", s.LongFactors, headDim/2))
 	default:
 		return fault.Unsupported("rope scaling of type %q", s.Type)
 	}
