@@ -11,6 +11,7 @@ To add a family, add its row to CASES.
 """
 
 import argparse
+import copy
 import importlib
 import json
 import logging
@@ -97,7 +98,6 @@ GEMMA_ROPE = {
 }
 FP8_BLOCK = [32, 48]  # which leaves smaller blocks at the edges
 GRANITE = {
-    "num_local_experts": 4,
     "embedding_multiplier": 12.0,
     "logits_scaling": 6.0,
     "residual_multiplier": 0.22,
@@ -151,9 +151,58 @@ GEMMA4_TOKENS = {
     "extra_special_tokens": ["<|turn>", "<turn|>", "<|think|>", "<|tool>", "<tool|>"],
     "add_bos_token": True,
 }
+GRANITE4 = GRANITE | {
+    "num_hidden_layers": 4,
+    "layer_types": ["attention"] * 4,
+    "num_local_experts": 0,
+    "num_experts_per_tok": 0,
+    "shared_intermediate_size": 96,
+    "position_embedding_type": "rope",
+    "mamba_n_heads": 8,
+}
+QWEN3_VL = {"head_dim": 32} | rope("default", mrope_section=[6, 5, 5], mrope_interleaved=True)
+QWEN3_VL_VISION = QWEN35_VISION | {
+    "deepstack_visual_indexes": [0],
+    "out_hidden_size": 64,
+    "num_position_embeddings": 16,
+}
+VISION = GEMMA4_VISION | {"num_attention_heads": 2}
+MISTRAL3 = {"model_type": "mistral3", "vision_config": VISION | {"model_type": "pixtral"}}
+MINISTRAL3 = {"head_dim": 32, "tie_word_embeddings": True} | rope(
+    "yarn",
+    factor=64.0,
+    original_max_position_embeddings=8,
+    beta_fast=32.0,
+    beta_slow=1.0,
+    mscale=1.0,
+    mscale_all_dim=1.0,
+    llama_4_scaling_beta=0.3,
+)
+PHI3 = {"original_max_position_embeddings": 512, "sliding_window": 1024}
+PHI4 = {"original_max_position_embeddings": 16, "tie_word_embeddings": True} | rope(
+    "longrope",
+    partial_rotary_factor=0.75,
+    short_factor=[1.0, 1.1, 1.2, 1.3, 1.4, 1.5],
+    long_factor=[1.25, 2.0, 4.0, 8.0, 16.0, 32.0],
+)
+GLIMMER = rope("default") | {
+    "num_hidden_layers": 4,
+    "head_dim": 32,
+    "sliding_window": 8,
+    "rms_norm_eps": 1e-3,  # It must differ visibly from post_norm_eps.
+    "final_logit_softcapping": 3.0,
+    "output_multiplier": 0.7,
+    "qk_scale_factor": 1.7,
+}
+GLIMMER_OUTER = {
+    "model_type": "muse_glimmer",
+    "vision_config": VISION,
+    "out_hidden_size": 64,
+    "projector_hidden_size": 16,
+}
 # Families whose folders are converted to a list of GGUF tensors.
 CONVERTED = {
-    "granitemoe": Case("granitemoe", "gpt2", "gpt-2", GRANITE),
+    "granitemoe": Case("granitemoe", "gpt2", "gpt-2", GRANITE | {"num_local_experts": 4}),
     "mixtral": Case("mixtral", "spm", "default", {"num_local_experts": 4}),
     "qwen3_moe": Case("qwen3_moe", "qwen2", "qwen2", QWEN3_MOE),
     "qwen3_5": Case("qwen3_5_text", "qwen35", "qwen35", QWEN35, head=True),
@@ -177,6 +226,36 @@ CONVERTED = {
     "gemma4_moe": Case(
         "gemma4_text", "gemma4", "gemma4", GEMMA4_MOE, tokenizer_config=GEMMA4_TOKENS
     ),
+    "granite": Case("granite", "smollm", "smollm", GRANITE),
+    "granite4": Case("granitemoehybrid", "gpt2", "gpt-2", GRANITE4),
+    "smollm3": Case("smollm3", "llama3", "llama-bpe", {"num_hidden_layers": 4}),
+    "qwen3_vl": Case(
+        "qwen3_vl_text",
+        "qwen2",
+        "qwen2",
+        QWEN3_VL,
+        outer={"model_type": "qwen3_vl", "vision_config": QWEN3_VL_VISION},
+    ),
+    "qwen3_vl_moe": Case(
+        "qwen3_vl_moe_text",
+        "qwen2",
+        "qwen2",
+        QWEN3_VL | EXPERTS | {"moe_intermediate_size": 96},
+        outer={"model_type": "qwen3_vl_moe", "vision_config": QWEN3_VL_VISION},
+    ),
+    "mistral3": Case(
+        "mistral",
+        "tekken",
+        "tekken",
+        {"head_dim": 32, "sliding_window": None},
+        outer=MISTRAL3 | {"tie_word_embeddings": False},
+    ),
+    "ministral3": Case("ministral3", "tekken", "tekken", MINISTRAL3, outer=MISTRAL3),
+    "phi3": Case("phi3", "spm", "default", PHI3),
+    "phi4": Case(
+        "phi3", "gpt4o", "gpt-4o", PHI4, tokenizer_config={"tokenizer_class": "GPT2Tokenizer"}
+    ),
+    "muse_glimmer": Case("muse_glimmer_text", "gpt4o", "gpt-4o", GLIMMER, outer=GLIMMER_OUTER),
 }
 CASES = CONVERTED | {
     "qwen3_fp8": Case("qwen3_moe", "qwen2", "qwen2", QWEN3_MOE, fp8=True),
@@ -265,10 +344,11 @@ def new_model(case: Case, ids: dict[str, Any]) -> Any:
     sizes = dict(SIZES)
     if case.model_type == "gpt2":
         del sizes["num_key_value_heads"], sizes["intermediate_size"]
-    config = transformers.AutoConfig.for_model(case.model_type, **(sizes | ids | case.config))
+    settings = copy.deepcopy(sizes | ids | case.config)  # transformers changes them in place
+    config = transformers.AutoConfig.for_model(case.model_type, **settings)
     torch.manual_seed(1)
     if case.outer:
-        config = transformers.AutoConfig.for_model(**case.outer, text_config=config)
+        config = transformers.AutoConfig.for_model(**copy.deepcopy(case.outer), text_config=config)
         model = transformers.AutoModelForImageTextToText.from_config(config)
     else:
         model = transformers.AutoModelForCausalLM.from_config(config)
@@ -297,6 +377,21 @@ def round_to_fp8(weights: dict[str, Any]) -> None:
         weights[name + "_scale_inv"] = (1 + torch.rand(blocks)) / 512
 
 
+def save(model: Any, folder: Path, original_format: bool = True) -> None:
+    """Saves a model in the form of the published ones, which is what the converter reads."""
+    model.save_pretrained(folder, save_original_format=original_format)
+    if model.config.model_type == "granitemoehybrid":
+        config = folder / "config.json"
+        config.write_text(config.read_text().replace('"full_attention"', '"attention"'))
+    if model.config.model_type == "qwen3_vl_moe" and original_format:
+        path = folder / "model.safetensors"
+        weights = load_file(path)
+        stacks = {name: p for name, p in model.state_dict().items() if ".experts." in name}
+        weights |= {name: stack.mT.contiguous() for name, stack in stacks.items()}
+        path.unlink()  # The tensors are still mapped from it.
+        save_file(weights, path, {"format": "pt"})
+
+
 def write_folder(folder: Path, case: Case) -> None:
     """Writes a model of random weights with all the files that a published one has."""
     sentencepiece = case.tokenizer == "spm"
@@ -304,7 +399,7 @@ def write_folder(folder: Path, case: Case) -> None:
     ids = {"bos_token_id": int(sentencepiece), "eos_token_id": 2, "pad_token_id": None}
     if case.tokenizer == "gemma4":
         ids = {"bos_token_id": 2, "eos_token_id": 1, "pad_token_id": 0}
-    new_model(case, ids).save_pretrained(folder, save_original_format=not case.stacked)
+    save(new_model(case, ids), folder, original_format=not case.stacked)
     weights = load_file(folder / "model.safetensors")
     config = json.loads((folder / "config.json").read_text())
     if case.head:

@@ -87,7 +87,7 @@ def gradients(folder: Path, case: check_converter.Case) -> dict[str, str]:
             parameter.data = parameter.grad
     (folder / "model.safetensors").unlink()
     with mock.patch.object(model.generation_config, "save_pretrained"):  # it knows no mirostat
-        model.save_pretrained(folder)
+        check_converter.save(model, folder)
     return converted(folder, case.pre, "f32")["file"]
 
 
