@@ -44,11 +44,16 @@ func (m *Model) loadAttention(ck *model.Checkpoint, of model.Branch) (_ *attenti
 	}
 	if c.GatedAttention {
 		a.gates = gatesInQueries
-	} else if a.reading > moduleGates {
+	} else if c.SeparateGate {
 		a.gates = gatesInModule
 	}
 	if c.ValueNorm {
 		a.valueNorm = &norm{weight: ones(nil, a.dim), eps: float32(c.NormEps)}
+	}
+	if scale := float32(c.QueryNormScale); scale != 0 {
+		a.qNorm = &norm{weight: slices.Repeat([]float32{scale}, a.dim), eps: float32(c.NormEps)}
+		a.kNorm = &norm{weight: ones(nil, a.dim), eps: float32(c.NormEps)}
+		return a, nil
 	}
 	if a.qNorm, err = m.optionalNorm(ck, of.QNorm, a.dim); err == nil {
 		a.kNorm, err = m.optionalNorm(ck, of.KNorm, a.dim)
@@ -69,7 +74,7 @@ func (a *attention) inputs() [][]int {
 }
 
 func (a *attention) norms() []*norm {
-	return slices.DeleteFunc([]*norm{a.kNorm, a.qNorm}, func(n *norm) bool { return n == nil })
+	return slices.DeleteFunc([]*norm{a.kNorm, a.qNorm}, func(n *norm) bool { return !n.learned() })
 }
 
 // forward computes all queries, keys and values before the first output: a row block reads the keys

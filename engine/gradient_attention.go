@@ -209,12 +209,12 @@ func (a *attention) emit(g *backward, step int) error {
 			return err
 		}
 	}
-	if a.kNorm != nil {
+	if a.kNorm.learned() {
 		if err := g.emitNorm(a.kNorm, &t.dk, nil); err != nil {
 			return err
 		}
 	}
-	if a.qNorm != nil {
+	if a.qNorm.learned() {
 		if err := g.emitNorm(a.qNorm, &t.dq, nil); err != nil {
 			return err
 		}

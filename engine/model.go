@@ -250,7 +250,7 @@ func (m *Model) loadBranch(ck *model.Checkpoint, of model.Branch) (_ *branch, er
 		br.mixer, err = m.loadPerLayer(ck, of, br)
 	case of.Sub == model.Attention:
 		br.mixer, err = m.loadAttention(ck, of)
-	case of.Modules[0].Role == model.GateUp:
+	case c.FusedGateUp:
 		br.mixer = fusedMLP{}
 	case c.Ungated:
 		br.mixer = plainMLP{}

@@ -12,6 +12,9 @@ type norm struct {
 	ones   []float32 // as many as there are weights, of a LayerNorm
 }
 
+// learned reports whether there is a norm, and its weights are parameters of the model.
+func (n *norm) learned() bool { return n != nil && n.name != "" }
+
 // parameters returns the names of the weight and, of a LayerNorm, the bias.
 func (n *norm) parameters() []string {
 	if n.bias == nil {

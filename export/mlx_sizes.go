@@ -96,7 +96,7 @@ func presetBits(preset string, c model.Config, name string, block, cols int) (bi
 		}
 		return bits
 	}
-	if is("mlp.gate", "shared_expert_gate", "router.layer", "router.proj") || c.Arch == "granitemoe" && is("o_proj", "down_proj", "lm_head") {
+	if is("mlp.gate", "shared_expert_gate", "router.layer", "router.proj") || strings.HasPrefix(c.Arch, "granite") && is("o_proj", "down_proj", "lm_head") {
 		return 8
 	}
 	return int(preset[0] - '0')

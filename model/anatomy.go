@@ -45,7 +45,8 @@ const (
 	Up   Role = "up_proj"
 	Down Role = "down_proj"
 
-	GateUp Role = "gate_up_proj" // all rows of the gate, and then those of up
+	GateUp     Role = "gate_up_proj" // all rows of the gate, and then those of up
+	OutputGate Role = "output_gate"  // gates of the output of the heads
 )
 
 // Inputs lists the linear modules of a sub-block in forward order, grouped by their input. Runtimes
@@ -63,7 +64,7 @@ var roles = [...][]Role{{Q, K, V, O}, {Gate, Up, Down}}
 // Sub returns the sub-block that modules of the role belong to.
 func (r Role) Sub() Sub {
 	switch r {
-	case Gate, Up, Down:
+	case Gate, Up, GateUp, Down:
 		return MLP
 	}
 	return Attention

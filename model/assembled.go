@@ -44,6 +44,8 @@ func (t Tensor) storedAs() packed.GGMLType {
 		return t.kind
 	case *assembled:
 		return a.kind
+	case transposed:
+		return a.kind
 	}
 	if t.needsFloat32() {
 		return packed.F32
@@ -81,12 +83,26 @@ func (a *assembled) source(r int) (Tensor, int) {
 	return a.sources[r/each], r % each
 }
 
+// run returns how many rows from r on, up to limit, follow each other in the sources too. They are
+// decoded together, since a transposed source is slow to read one row at a time.
+func (a *assembled) run(r, limit int) int {
+	n := 1
+	for n < limit && (a.row == nil || a.row(r+n) == a.row(r)+n) {
+		n++
+	}
+	return n
+}
+
 func (a *assembled) decodeRows(first, n int, dst []float32) {
 	var before []float32
+	decoded := 0
 	for i := range n {
 		row := dst[i*a.cols():][:a.cols()]
 		t, r := a.source(first + i)
-		t.DecodeRows(r, 1, row)
+		if i == decoded {
+			decoded += a.run(first+i, min(n-i, t.Rows()-r))
+			t.DecodeRows(r, decoded-i, dst[i*a.cols():decoded*a.cols()])
+		}
 		if a.column != nil {
 			before = append(before[:0], row...)
 			for j := range row {
@@ -139,8 +155,9 @@ func (a *assembled) ReadAt(p []byte, off int64) (n int, _ error) {
 			n += copy(p[n:], t.data[from*size:][skip:size])
 			continue
 		}
-		row = slices.Grow(row[:0], a.cols())[:a.cols()]
-		a.decodeRows(r, 1, row)
+		rows := min(64, max(1, (len(p)-n)/size))
+		row = slices.Grow(row[:0], rows*a.cols())[:rows*a.cols()]
+		a.decodeRows(r, rows, row)
 		encoded = a.kind.AppendFloats(encoded[:0], row)
 		n += copy(p[n:], encoded[skip:])
 	}

@@ -52,7 +52,11 @@ func (c Config) mlp(b int) Branch {
 func (c Config) addModules(br *Branch, roles []Role, suffix string, w Width) {
 	for _, role := range roles {
 		rows, cols := c.Shape(role, w)
-		c.addModule(br, ggmlRoles[role]+suffix, role, rows, cols)
+		part := ggmlRoles[role]
+		if role == GateUp { // GGUF has no name of its own for this matrix.
+			part = ggmlRoles[Up]
+		}
+		c.addModule(br, part+suffix, role, rows, cols)
 	}
 }
 

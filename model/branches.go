@@ -82,6 +82,10 @@ func (c Config) Roles(sub Sub) []Role {
 	switch {
 	case sub == Attention && c.FusedQKV:
 		return []Role{QKV, O}
+	case sub == Attention && c.SeparateGate:
+		return []Role{Q, K, V, OutputGate, O}
+	case sub == MLP && c.FusedGateUp:
+		return []Role{GateUp, Down}
 	case sub == MLP && c.Ungated:
 		return []Role{Up, Down}
 	}
@@ -183,7 +187,9 @@ func (c Config) SubBlocks() []string {
 func (c Config) Shape(r Role, w Width) (rows, cols int) {
 	inner := w.FFN
 	switch r {
-	case Q, O:
+	case GateUp:
+		inner = 2 * w.FFN
+	case Q, OutputGate, O:
 		inner = w.Heads * c.HeadDim
 	case K, V:
 		inner = w.KVHeads * c.HeadDim
@@ -211,7 +217,7 @@ func (c Config) HasBias(r Role) bool {
 // its only path is dropped. A dropped module still adds its bias.
 func (c Config) AddsNothing(sub Sub, dropped func(Role) bool) bool {
 	if sub == MLP {
-		return !c.MLPBias && (!c.Ungated && dropped(Gate) || dropped(Up) || dropped(Down))
+		return !c.MLPBias && (!c.Ungated && dropped(Gate) || dropped(Up) || dropped(GateUp) || dropped(Down))
 	}
 	if c.FusedQKV {
 		return !c.OutBias && (dropped(O) || !c.QKVBias && dropped(QKV))

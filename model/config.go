@@ -31,6 +31,7 @@ type Config struct {
 	QKNorm        bool // each head of q and k passes an RMSNorm before rotation (Qwen3)
 	MLPBias       bool // the modules of the MLP add a bias
 	FusedQKV      bool // queries, keys and values are one matrix
+	FusedGateUp   bool // gate and up of the MLP are one matrix
 	Ungated       bool // the MLP is down(act(up(x))), without a gate
 
 	Activation       Activation
@@ -49,6 +50,10 @@ type Config struct {
 	PairedHeads    bool    // element 2i of a head is rotated with 2i+1, and not element i with i+HeadDim/2
 	RotaryDim      int     // first elements of a head that are rotated; 0: all
 	GatedAttention bool    // each head's query is followed by gates of its output
+	SeparateGate   bool    // such gates have a matrix of their own instead
+	// QueryNormScale, unless it is 0, means that each head of q and k passes an RMSNorm without
+	// weights. The queries are then multiplied by it.
+	QueryNormScale float64
 
 	DeltaNet  DeltaNet
 	SharedFFN int // width of an expert that all tokens pass; 0: there is none
@@ -88,6 +93,7 @@ type Config struct {
 	MTPLayers      int    // number of last layers that are MTP heads; their sub-blocks are Absent
 
 	fullInterval int    // Qwen3.5's full_attention_interval, which DeltaNet.Blocks overrides
+	deepstack    int    // number of first layers to which Qwen3-VL's vision encoder adds features
 	table        *table // see GGUFLayout
 }
 

@@ -56,9 +56,10 @@ func readConfig(data []byte, tensors map[string]Tensor) (*params, error) {
 // hasClass reports whether config.json names one of the classes. FSDP puts its name before the
 // class, early checkpoints spell LLaMA, and an extracted text model may keep the outer class.
 func (j *configJSON) hasClass(classes ...string) bool {
+	text := strings.NewReplacer("ForConditionalGeneration", "ForCausalLM")
 	return slices.ContainsFunc(j.Architectures, func(name string) bool {
-		name = strings.Replace(strings.TrimPrefix(name, "FSDP"), "ForConditionalGeneration", "ForCausalLM", 1)
-		return slices.ContainsFunc(classes, func(class string) bool { return strings.EqualFold(class, name) })
+		name = text.Replace(strings.TrimPrefix(name, "FSDP"))
+		return slices.ContainsFunc(classes, func(class string) bool { return strings.EqualFold(text.Replace(class), name) })
 	})
 }
 

@@ -31,6 +31,9 @@ func openConverted(t *testing.T, c *modeltest.Converted) *Checkpoint {
 
 // sameKey reports whether a key has a value that JSON has decoded.
 func sameKey(g *gguf.File, key string, want any) bool {
+	if text, ok := want.(string); ok {
+		return g.Metadata.String(key) == text
+	}
 	list, isList := want.([]any)
 	if !isList {
 		got, err := g.Float(key, math.NaN())
@@ -227,8 +230,12 @@ func TestUnknownMembers(t *testing.T) {
 			t.Errorf("%s: %s", name, got)
 		}
 		c.Config["swiglu_limit"] = 7
-		if got := warnings(); !strings.Contains(got, "config.json has swiglu_limit, which") {
-			t.Errorf("%s: no warning but %q", name, got)
+		want := "swiglu_limit in config.json asks for arithmetic"
+		if slices.Contains(tolerant, familyOf(c.Config["model_type"].(string)).types[0]) {
+			want = "config.json has swiglu_limit, which"
+		}
+		if got := warnings(); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 		c.Config["auto_map"] = map[string]string{"AutoModelForCausalLM": "modeling.Own"}
 		if got := warnings(); !strings.HasPrefix(got, "error") || !strings.Contains(got, "swiglu_limit in config.json") {

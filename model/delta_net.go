@@ -37,7 +37,7 @@ func (c Config) deltaNet(b int) Branch {
 		c.addModule(&br, "ssm_beta_alpha", "beta_alpha", 2*n.ValueHeads, c.Hidden)
 	} else {
 		c.addModule(&br, "attn_qkv", QKV, n.Channels(), c.Hidden)
-		c.addModule(&br, "attn_gate", "output_gate", values, c.Hidden)
+		c.addModule(&br, "attn_gate", OutputGate, values, c.Hidden)
 		c.addModule(&br, "ssm_beta", "beta", n.ValueHeads, c.Hidden)
 		c.addModule(&br, "ssm_alpha", "alpha", n.ValueHeads, c.Hidden)
 	}

@@ -17,6 +17,10 @@ func init() {
 		&graniteMoE, &mixtral, &qwen3MoE, &qwen35, &qwen35MoE, &gemma4,
 		&granite,
 		&smolLM3,
+		&qwen3VL, &qwen3VLMoE,
+		&mistral3,
+		&phi3,
+		&museGlimmer,
 	}
 }
 
@@ -38,6 +42,12 @@ type family struct {
 	aliases     map[string]string // its own names for common keys of config.json; "" for none
 	blockPrefix string            // precedes a block's number in a checkpoint; "" for "model.layers."
 	layerWidths bool              // llama.cpp reads its heads and MLP width for each layer
+
+	// transposedExperts is set if published checkpoints store each matrix in a stack of experts
+	// column after column. As in transformers, the shape tells whether a checkpoint does.
+	transposedExperts bool
+	// yarnMultiplier is set if llama.cpp reads rope.scaling.yarn_log_multiplier for the family.
+	yarnMultiplier bool
 }
 
 // naming says what a family calls its units. Stored runs contain these names, so a family can never

@@ -60,6 +60,9 @@ func TestTransformsAreInvertible(t *testing.T) {
 					sources = append(sources, ck.tensors[source].Weights())
 				}
 				want := ck.stored[s.Name]
+				if v.family().transposedExperts && len(s.Shape) == 3 {
+					want = want.transpose()
+				}
 				require.Equal(t, want.Shape, s.Shape, s.Name)
 				near := func(a, b float32) bool { return max(a-b, b-a) < 1e-6 }
 				assert.True(t, slices.EqualFunc(Decode(want.Weights()).Data, Decode(s.Weights(sources...)).Data, near), s.Name)

@@ -100,15 +100,18 @@ func (v *converter) take(spec TensorSpec, r tensorRow) (sources []Tensor, _ erro
 	for _, name := range names {
 		t, ok := v.stored[name]
 		delete(v.unused, name)
-		if r.transposed && len(t.Shape) == 2 && t.kind.Known() { // Quantized matrices are stored row by row.
-			t.compressed = transposed{t.kind, t.data, t.Shape[1], t.Shape[0]}
-			t.Shape, t.kind, t.data = []int{t.Shape[1], t.Shape[0]}, notDecoded, nil
+		swapped := len(shape) == 3 && shape[1] != shape[2] && slices.Equal(t.Shape, []int{shape[0], shape[2], shape[1]})
+		swapped = swapped && v.family().transposedExperts
+		if (swapped || r.transposed && len(t.Shape) == 2) && t.kind.Known() { // Quantized matrices are stored row by row.
+			t = t.transpose()
 		}
 		switch {
 		case !ok:
 			return nil, missingIn(v.stored, name, r.gguf == ggmlHead)
 		case !t.decodable(): // before the shape, which packing changes
 			return nil, advise(fault.Unsupported("tensor %s is of type %s", name, t.Type), giveOriginal)
+		case swapped && !slices.Equal(t.Shape, shape):
+			return nil, advise(fault.Unsupported("tensor %s has transposed experts of type %s", name, t.Type), giveOriginal)
 		case !slices.Equal(t.Shape, shape):
 			return nil, misshapenIn(t, shape, r.gguf == ggmlEmbedding)
 		}
@@ -120,9 +123,7 @@ func (v *converter) take(spec TensorSpec, r tensorRow) (sources []Tensor, _ erro
 // describeGGUF gives a checkpoint the keys and the table of tensors that its GGUF file has.
 func (c *Checkpoint) describeGGUF(tensors []Tensor) error {
 	places := map[string][]int{ggmlEmbedding + weightSuffix: {-3}, ggmlHead + weightSuffix: {-2}, ropeFreqs: {-1}}
-	if factors := c.config.RopeFactors(); factors != nil {
-		t := vectorOf(factors)
-		t.Name = ropeFreqs
+	for _, t := range c.config.derivedTensors() {
 		tensors, c.tensors[t.Name] = append(tensors, t), t
 	}
 	for _, t := range tensors {

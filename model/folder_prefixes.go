@@ -9,7 +9,7 @@ var (
 	// encoderTensor matches the tensors of vision and audio encoders and of their projectors, under
 	// any prefix outside the numbered layers.
 	encoderTensor = regexp.MustCompile(`^(?:[A-Za-z_]\w*\.)*(?:visual|embed_(?:vision|audio)|(?:multi_modal|mm)_projector|` +
-		`(?:vision|audio)_(?:tower|model|encoder|embedder|projector))\.`)
+		`(?:vision|audio)_(?:tower|model|encoder|embedder|projector|projection|adapter))\.`)
 	// mtpTensor does the same for heads for multi-token prediction.
 	mtpTensor = regexp.MustCompile(`^(?:[A-Za-z_]\w*\.)*(?:mtp|mtp_layers|mtp_heads?|medusa_head)\.`)
 	// decoderTensor matches the tensors that transformers keeps under "model.", without that prefix.

@@ -132,10 +132,16 @@ func (c *Checkpoint) checkTensors(tensors map[string]Tensor) error {
 		}
 		delete(odd, want.Name)
 	}
+	for _, want := range c.config.derivedTensors() {
+		if c.config.GGUFLayout() && !slices.Equal(tensors[want.Name].data, want.data) {
+			return fault.Unsupported("tensor %s is missing or differs from the constants that llama.cpp's converter writes", want.Name)
+		}
+		delete(odd, want.Name)
+	}
 	spare := c.config.spareKeys()
 	maps.DeleteFunc(odd, func(name string, _ Tensor) bool {
 		b, inside := BlockOf(name)
-		return name == ropeFreqs || spare[name] || inside && c.config.inMTP(b) || c.placeholder(name)
+		return spare[name] || inside && c.config.inMTP(b) || c.placeholder(name)
 	})
 	return c.oddTensors(slices.Collect(maps.Keys(odd)))
 }

@@ -73,7 +73,7 @@ func (c Config) CheckGGUF() error {
 func (c Config) RopeFactors() []float32 {
 	s := c.RopeScaling
 	switch {
-	case s == nil || s.Type == "linear" || s.Type == "yarn":
+	case s == nil || s.Type == "linear" || s.Type == "yarn" || s.Type == "longrope":
 		return nil
 	case s.Type == "factors":
 		return s.Factors

@@ -50,7 +50,7 @@ func (c Config) experts(b int, name string) Branch {
 	br.Name, br.Kind = c.name(b, name), KindExperts
 	br.Tensors = []TensorSpec{{c.name(b, "ffn_gate_inp.weight"), []int{n, c.Hidden}}}
 	if c.FusedExperts {
-		c.addModule(&br, fusedGateUp, "gate_up_proj", n*2*c.ExpertFFN, c.Hidden).Count = n
+		c.addModule(&br, fusedGateUp, GateUp, n*2*c.ExpertFFN, c.Hidden).Count = n
 	} else {
 		c.addModule(&br, "ffn_gate_exps", Gate, n*c.ExpertFFN, c.Hidden).Count = n
 		c.addModule(&br, "ffn_up_exps", Up, n*c.ExpertFFN, c.Hidden).Count = n

@@ -85,8 +85,9 @@ func (c *Checkpoint) mlxSettings(f *mlxFamily) (o ordered.Object, err error) {
 	if err == nil && f.settings != nil {
 		err = f.settings(c.config, &o)
 	}
-	s := c.config.RopeScaling
-	own := s != nil && s.Type == "yarn" && (s.Fractional || math.Abs(s.Attention-1-0.1*math.Log(s.Factor)) > 1e-4)
+	s := or(c.config.RopeScaling, RopeScaling{})
+	usual := math.Abs(s.Attention-yarnAttention(s.Factor, 1)) <= 1e-4 || s.Attention == 1 && c.config.family().yarnMultiplier
+	own := s.Type == "yarn" && (s.Fractional || !usual)
 	return o, errors.Join(err, c.config.notInMLX(own, "YaRN with an attention_factor of its own or without truncate"))
 }
 

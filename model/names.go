@@ -22,7 +22,7 @@ const (
 // ggml's names of parts in a block.
 var (
 	ggmlRoles = map[Role]string{
-		Q: "attn_q", K: "attn_k", V: "attn_v", QKV: "attn_qkv", O: "attn_output",
+		Q: "attn_q", K: "attn_k", V: "attn_v", QKV: "attn_qkv", O: "attn_output", OutputGate: "attn_gate",
 		Gate: "ffn_gate", Up: "ffn_up", Down: "ffn_down",
 	}
 	ggmlSubs  = [...]string{Attention: "attn", MLP: "ffn"}

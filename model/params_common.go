@@ -2,6 +2,7 @@ package model
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 )
 
@@ -172,6 +173,15 @@ func (p *params) layerTypes(other string, is []bool) []bool {
 		p.unsupportedIf(types[b] != other && types[b] != names[false], "layer type %q in layer_types", types[b])
 		return types[b] == other
 	})
+}
+
+// uniformWindow lists a sliding window in all layers, which only transformers and vLLM apply.
+func (p *params) uniformWindow() {
+	p.row(param{json: "sliding_window", gguf: "attention.sliding_window", value: &p.SlidingWindow, null: 0, optional: true})
+	if p.SlidingWindow > 0 && p.SlidingWindow < p.MaxPositions {
+		p.warnings = append(p.warnings, fmt.Sprintf("llama.cpp and mlx-lm ignore the sliding window of %d positions "+
+			"in architecture %s: their results differ in longer texts", p.SlidingWindow, p.Arch))
+	}
 }
 
 // windowPattern reads or writes the GGUF key that marks each layer with a sliding window.

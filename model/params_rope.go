@@ -59,11 +59,7 @@ func (p *params) ropeSections(def ...int) {
 		"the rotary sections (mrope_section) are %v, want at most 4 numbers of pairs", s)
 	switch p.dir {
 	case toJSON: // Only the newer form of these keys has the sections.
-		rope, _ := ordered.Parse(p.json.Get("rope_scaling")) // null without a scaling
-		if rope == nil {
-			rope.Set("rope_type", "default")
-		}
-		rope.Set("rope_theta", pythonFloat(p.RopeTheta))
+		rope := p.ropeParameters()
 		rope.Set("partial_rotary_factor", rotaryShare(cmp.Or(p.RotaryDim, p.HeadDim), p.HeadDim))
 		rope.Set("mrope_section", s[:3])
 		rope.Set("mrope_interleaved", true)
@@ -73,9 +69,21 @@ func (p *params) ropeSections(def ...int) {
 		p.get("rope.dimension_count", &rotated)
 		for i := range min(rotated, p.HeadDim) / 2 {
 			at := i % (s[0] + s[1] + s[2] + s[3])
-			p.unsupportedIf(at >= 3*s[at%3], "pairs of a head outside rope.dimension_sections")
+			// The published sections of Qwen3-VL leave out two pairs that turn too slowly to matter.
+			turns := math.Pow(p.RopeTheta, -2*float64(i)/float64(rotated)) > 1e-5
+			p.unsupportedIf(at >= 3*s[at%3] && turns, "pairs of a head outside rope.dimension_sections")
 		}
 	}
+}
+
+// ropeParameters joins the base and the scaling that have been written, for setRopeParameters.
+func (p *params) ropeParameters() ordered.Object {
+	rope, _ := ordered.Parse(p.json.Get("rope_scaling")) // null without a scaling
+	if rope == nil {
+		rope.Set("rope_type", "default")
+	}
+	rope.Set("rope_theta", pythonFloat(p.RopeTheta))
+	return rope
 }
 
 // setRopeParameters writes the key that has replaced rope_theta and rope_scaling in transformers 5.
@@ -116,8 +124,16 @@ func (p *params) ropeKeys(s RopeScaling) *RopeScaling {
 		return &s
 	}
 	recommended := yarnAttention(s.Factor, 1) // llama.cpp multiplies attn_factor by it.
+	if p.of.yarnMultiplier {
+		multiplier := 0.0
+		if s.Attention == 1 {
+			multiplier = 1
+		}
+		p.row(param{gguf: "rope.scaling.yarn_log_multiplier", value: &multiplier, optional: true})
+		recommended /= yarnAttention(s.Factor, multiplier)
+	}
 	factor, truncate := float64(float32(s.Attention/recommended)), !s.Fractional
-	usual := s.BetaFast == 32 && s.BetaSlow == 1
+	usual := s.BetaFast == 32 && s.BetaSlow == 1 && !p.of.yarnMultiplier
 	p.rows([]param{
 		{gguf: "rope.scaling.original_context_length", value: &s.OriginalMaxPositions, ggufDef: p.MaxPositions},
 		{gguf: "rope.scaling.attn_factor", value: &factor, ggufDef: 1.0, optional: true},
@@ -136,7 +152,7 @@ const ropeFreqs = "rope_freqs.weight"
 func (p *params) readRopeKeys() {
 	s := p.ropeKeys(RopeScaling{})
 	p.get("rope.scale_linear", &s.Factor) // its old name
-	freqs, hasFreqs := p.tensors[ropeFreqs]
+	_, hasFreqs := p.tensors[ropeFreqs]
 	p.unsupportedIf(!slices.Contains([]string{"none", "linear", "yarn"}, s.Type),
 		"rope scaling of type %q (linear and yarn are supported, and tensor %s)", s.Type, ropeFreqs)
 	p.unsupportedIf(s.Type != "none" && hasFreqs, "%s rope scaling together with tensor %s", s.Type, ropeFreqs)
@@ -146,8 +162,6 @@ func (p *params) readRopeKeys() {
 	case s.Factor > 0 && s.Factor != 1:
 		p.RopeScaling = &RopeScaling{Type: "linear", Factor: s.Factor}
 	case hasFreqs:
-		p.malformedIf(freqs.Type != "F32", "tensor %s is of type %s, want F32", ropeFreqs, freqs.Type)
-		p.malformedIf(len(freqs.Shape) != 1 || freqs.Cols() > maxWidth, "tensor %s has shape %v", ropeFreqs, freqs.Shape)
-		p.RopeScaling = &RopeScaling{Type: "factors", Factors: Decode(freqs.Weights()).Data}
+		p.RopeScaling = &RopeScaling{Type: "factors", Factors: p.vector(ropeFreqs)}
 	}
 }

@@ -65,6 +65,7 @@ var (
 	// and the notes of programs that have saved the model.
 	idleJSON = regexp.MustCompile(`^_|^(output_router|output_attentions|output_hidden|return|use_cache|cache|unsloth|vision|video|` +
 		`image|audio|id2|label2|mtp_use|language_model_only|quantization|init|transformers|pretraining|summary_|router_(aux|jitter))` +
+		`|^((multimodal_)?projector_|spatial_merge_size$|out_hidden_size$)` +
 		`|(dtype|_version|_token_id|_token_index|dropout)$` +
 		`|^(architectures|model_type|is_causal|problem_type|auto_map|model_name|chunk_size_feed_forward|max_window_layers)$`)
 	// arithmeticJSON matches keys that change the arithmetic in the architectures that have them.

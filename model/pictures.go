@@ -1,12 +1,14 @@
 package model
 
 import (
-	"github.com/paretopress/paretopress/internal/ordered"
+	"encoding/json"
 	"slices"
 	"strings"
+
+	"github.com/paretopress/paretopress/internal/ordered"
 )
 
-// Most sizes of Gemma 3, Gemma 4 and Qwen3.5 also read pictures, and some sound. In their folders
+// Many models, such as Gemma 4 and Qwen3-VL, also read pictures, and some sound. In their checkpoints
 // the text model is a part of another, in config.json as in the names of the tensors.
 
 // textConfig returns the config.json of the text model in such a folder, and any other unchanged.
@@ -34,7 +36,13 @@ func textConfig(data []byte) (text []byte, nested bool) {
 		}
 	}
 	if converted {
-		o.Set("model_type", all.Get("model_type"))
+		// Mistral 3 holds several kinds of text models, some of which have no family.
+		if inner := string(o.Get("model_type")); f != &mistral3 || inner == "" || inner == `"mistral"` {
+			o.Set("model_type", all.Get("model_type"))
+		}
+		if f == &qwen3VL || f == &qwen3VLMoE {
+			missing(deepstackKey, deepstackLayers(all.Get("vision_config")))
+		}
 		for _, key := range []string{"architectures", "eos_token_id", "tie_word_embeddings"} {
 			// transformers goes by the outer model's.
 			if value := all.Get(key); value != nil && string(value) != "null" && string(value) != "false" {
@@ -55,6 +63,18 @@ func textConfig(data []byte) (text []byte, nested bool) {
 		return data, false
 	}
 	return text, true
+}
+
+// deepstackKey keeps the one setting of Qwen3-VL's vision encoder that the text model's GGUF file
+// needs to work with the encoder's file (mmproj).
+const deepstackKey = "vision_deepstack_layers"
+
+func deepstackLayers(visionConfig []byte) int {
+	var vision struct {
+		Indexes []int `json:"deepstack_visual_indexes"`
+	}
+	_ = json.Unmarshal(visionConfig, &vision) // Without an encoder there are no such layers.
+	return len(vision.Indexes)
 }
 
 // declaresEncoder reports whether a config.json describes a vision or audio encoder. Text-only MLX

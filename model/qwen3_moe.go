@@ -20,14 +20,7 @@ var qwen3MoE = family{
 		p.common()
 		p.noBiases()
 		p.wholeRotary()
-		p.mixture("num_experts")
-		p.rows([]param{
-			{json: "norm_topk_prob", only: true, def: false, other: "routing weights whose sum is not 1"},
-			{json: "decoder_sparse_step", only: 1, other: "layers without experts"},
-			{json: "mlp_only_layers", only: []int{}, other: "layers without experts"},
-			{json: "use_sliding_window", only: false, other: "a sliding window", optional: true},
-			{json: "sliding_window"},
-		})
+		qwen3Mixture(p, false)
 	},
 	block: mixtureBlock,
 	tensors: slices.Concat(llamaTensors, routerTensors("mlp.gate"),
@@ -36,4 +29,16 @@ var qwen3MoE = family{
 		o.Set("intermediate_size", cmp.Or(c.FFN, c.ExpertFFN)) // mlx-lm requires it, but does not use it.
 		return c.notInMLX(c.RopeScaling != nil, "rope_scaling")
 	}},
+}
+
+// qwen3Mixture lists the parameters of the experts. normalized is the default of norm_topk_prob.
+func qwen3Mixture(p *params, normalized bool) {
+	p.mixture("num_experts")
+	p.rows([]param{
+		{json: "norm_topk_prob", only: true, def: normalized, other: "routing weights whose sum is not 1"},
+		{json: "decoder_sparse_step", only: 1, other: "layers without experts"},
+		{json: "mlp_only_layers", only: []int{}, other: "layers without experts"},
+		{json: "use_sliding_window", only: false, other: "a sliding window", optional: true},
+		{json: "sliding_window"},
+	})
 }

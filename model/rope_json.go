@@ -29,6 +29,12 @@ type ropeJSON struct {
 	BetaFast  *float64 `json:"beta_fast"`
 	BetaSlow  *float64 `json:"beta_slow"`
 	Truncate  *bool    `json:"truncate"`
+
+	QueryGrowth float64 `json:"llama_4_scaling_beta"`
+
+	// LongRoPE
+	Short *[]float32 `json:"short_factor"`
+	Long  *[]float32 `json:"long_factor"`
 }
 
 // kind returns the type of the scaling, "" for none.

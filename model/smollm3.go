@@ -20,8 +20,8 @@ var smolLM3 = family{
 	block: denseBlock, tensors: llamaTensors, mlx: &mlxFamily{},
 }
 
-// smolLM3Rope lists the layers without rotary positions, for which no_rope_layers has a 0. GGUF
-// files have no such key.
+// smolLM3Rope lists the layers without rotary positions, for which no_rope_layers has a 0. llama.cpp's
+// converter copies that list, but llama.cpp itself assumes every fourth layer.
 func smolLM3Rope(p *params) {
 	interval := 4
 	p.row(param{json: "no_rope_layer_interval", value: &interval, min: 1, max: maxLayers})
@@ -30,8 +30,12 @@ func smolLM3Rope(p *params) {
 		p.Unrotated = usual
 	}
 	rotates := perLayer(p.Layers, func(b int) int { return map[bool]int{true: 1}[p.Rotates(b)] })
-	p.row(param{json: "no_rope_layers", value: &rotates})
+	if p.dir == toGGUF {
+		p.set("attention.rope_pattern", perLayer(p.Layers, p.Rotates))
+	} else {
+		p.row(param{json: "no_rope_layers", gguf: "attention.rope_pattern", value: &rotates, optional: true})
+	}
 	p.malformedIf(len(rotates) < p.Layers, "no_rope_layers has %d entries for %d layers", len(rotates), p.Layers)
 	p.Unrotated = perLayer(p.Layers, func(b int) bool { return rotates[b] == 0 })
-	p.notInLlamaCpp(p.dir == toGGUF && !slices.Equal(p.Unrotated, usual), "no_rope_layers other than every fourth layer")
+	p.notInLlamaCpp(!p.inJSON() && !slices.Equal(p.Unrotated, usual), "no_rope_layers other than every fourth layer")
 }

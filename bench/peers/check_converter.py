@@ -160,6 +160,7 @@ GRANITE4 = GRANITE | {
     "position_embedding_type": "rope",
     "mamba_n_heads": 8,
 }
+HYBRID_KEYS = r"granite\.(ssm\..*|expert_.*|rope\.scaling\.finetuned|attention\.head_count_kv)"
 QWEN3_VL = {"head_dim": 32} | rope("default", mrope_section=[6, 5, 5], mrope_interleaved=True)
 QWEN3_VL_VISION = QWEN35_VISION | {
     "deepstack_visual_indexes": [0],
@@ -240,7 +241,7 @@ CONVERTED = {
         "qwen3_vl_moe_text",
         "qwen2",
         "qwen2",
-        QWEN3_VL | EXPERTS | {"moe_intermediate_size": 96},
+        QWEN3_VL | EXPERTS | {"moe_intermediate_size": 96, "tie_word_embeddings": False},
         outer={"model_type": "qwen3_vl_moe", "vision_config": QWEN3_VL_VISION},
     ),
     "mistral3": Case(

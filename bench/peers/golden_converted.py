@@ -50,6 +50,8 @@ def converted(folder: Path, pre: str, outtype: str = "bf16") -> dict[str, Any]:
     reader = gguf.GGUFReader(folder / "out.gguf")
     arch = reader.fields["general.architecture"].contents()
     keys = {name: key.contents() for name, key in reader.fields.items() if name.startswith(arch)}
+    if f"{arch}.rope.scaling.finetuned" in keys:  # We write Granite 4.0 as a plain Granite.
+        keys = {k: v for k, v in keys.items() if not re.fullmatch(check_converter.HYBRID_KEYS, k)}
     tensors = {}
     for tensor in reader.tensors:
         values = gguf.dequantize(tensor.data, tensor.tensor_type).flatten().astype(np.float64)
