@@ -103,3 +103,29 @@ func TestMismatchIsExplained(t *testing.T) {
 		assert.Contains(t, ck.Omissions()[0], want)
 	}
 }
+
+// TestOddParameters checks that no value of a key makes a family's description panic.
+func TestOddParameters(t *testing.T) {
+	modeltest.Slow(t)
+	for name, tiny := range modeltest.ConvertedFamilies() {
+		ck := openConverted(t, tiny)
+		settings, err := ck.Config().JSON()
+		require.NoError(t, err)
+		for _, odd := range []any{nil, int32(-1), uint32(0), uint32(1), uint32(6), uint32(1 << 31), "x", []int{}} {
+			for _, m := range settings {
+				changed := slices.Clone(settings)
+				changed.Set(m.Key, odd)
+				text, _ := changed.MarshalJSON()
+				assert.NotPanics(t, func() { _, _ = ParseConfig(text) }, "%s: %s is %v", name, m.Key, odd)
+			}
+			for _, e := range ck.Parts()[0].Metadata {
+				assert.NotPanics(t, func() {
+					if c, err := ggufConfig(ck.Parts()[0].With(map[string]any{e.Key: odd}), ck.tensors); err == nil {
+						_, _ = c.JSON()
+						c.required()
+					}
+				}, "%s: %s is %v", name, e.Key, odd)
+			}
+		}
+	}
+}
