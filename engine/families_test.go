@@ -1,6 +1,9 @@
 package engine
 
 import (
+	"math"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -27,4 +30,49 @@ func TestEveryFamilySameGradients(t *testing.T) {
 			require.Equal(t, gradients(Options{Threads: 1}), gradients(Options{Threads: 3, Cache: 1 << 26}))
 		})
 	}
+}
+
+// TestEveryFamilyVectorGradients compares the gradients of norms and biases with PyTorch's, which
+// have passed through llama.cpp's converter as if they were weights.
+func TestEveryFamilyVectorGradients(t *testing.T) {
+	for name, c := range modeltest.ConvertedFamilies() {
+		if c.Gradients == nil {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			m, ck := loadMixture(t, c, Options{Threads: 1})
+			config, got := ck.Config(), gradientsOf(t, m, [][]int32{c.Tokens})
+			for _, vector := range normsAndBiases(config) {
+				require.Contains(t, got, vector)
+				added := float64(config.FolderTensor(vector).Less) // by the converter
+				sum, squares := 0.0, 0.0
+				for i, x := range got[vector] {
+					sum += (float64(x) + added) * math.Sin(float64(i+1))
+					squares += float64(x) * float64(x)
+				}
+				fields := strings.Fields(c.Gradients[vector])
+				want, err := strconv.ParseFloat(fields[len(fields)-1], 64)
+				require.NoError(t, err)
+				require.InDelta(t, want, sum, 1e-4*math.Sqrt(squares)+2e-6*added+1e-8, vector)
+			}
+		})
+	}
+}
+
+// normsAndBiases lists the vectors that have gradients.
+func normsAndBiases(c model.Config) []string {
+	names := []string{model.WeightOf(c.LastNorm())}
+	for _, br := range c.Branches() {
+		for _, norm := range []string{br.Norm, br.QNorm, br.KNorm, br.Beside, br.After} {
+			if norm != "" {
+				names = append(names, model.WeightOf(norm))
+			}
+		}
+		for _, m := range br.Modules {
+			if c.HasBias(m.Role) {
+				names = append(names, model.BiasOf(m.Name))
+			}
+		}
+	}
+	return names
 }

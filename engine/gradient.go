@@ -97,8 +97,9 @@ type backward struct {
 // "model.embed_tokens", "lm_head"), vectors have the names of their tensors
 // ("model.layers.0.input_layernorm.weight", "model.layers.0.self_attn.q_proj.bias"). Tied
 // embeddings have one gradient, the sum over both uses, which comes last. Dropped modules, and
-// modules in dropped sub-blocks, have none. Of a listed model only the units have gradients,
-// for which each position's choice of experts is held fixed.
+// modules in dropped sub-blocks, have none. Routers, the other tensors of [model.Branch].Tensors
+// that are not units, and the scales of layers count as constants. Each position's choice of experts
+// is held fixed.
 //
 // Where c rounds the inputs of modules, the loss includes that, and gradients pass the rounding as if
 // it changed nothing (Bengio, Léonard and Courville, arXiv 1308.3432).
@@ -132,9 +133,6 @@ func (m *Model) Gradient(ctx context.Context, windows [][]int32, c model.Variant
 	g.m, g.ctx, g.plan, g.sink, g.failed = m, ctx, p, sink, nil
 	if g.want = want; want == nil {
 		g.want = func(string) bool { return true }
-	}
-	if selected := g.want; m.config.GGUFLayout() {
-		g.want = func(name string) bool { return m.units[name] && selected(name) }
 	}
 	g.b = m.layout(windows, span{0, len(windows)})
 	g.tokens, g.budget = max(g.tokens, g.b.rows), m.states.limit
@@ -217,7 +215,7 @@ func (g *backward) parameters(step int) []string {
 			names = append(names, br.modules[i].name)
 		}
 		if br.modules[i].bias != nil {
-			names = append(names, br.modules[i].name+".bias")
+			names = append(names, model.BiasOf(br.modules[i].name))
 		}
 	}
 	for _, n := range br.mixer.norms() {

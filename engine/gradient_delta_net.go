@@ -67,7 +67,10 @@ func (n *deltaNet) backward(g *backward, step int, x []float32) error {
 	for i := last - 1; i >= 0 && err == nil; i-- {
 		err = g.emitLinear(br.modules[i], false, outputs[i], &g.in)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return g.emitNorm(&br.norm, &g.din, nil)
 }
 
 // gateGrad propagates the gradient of a row block back through the gate and the norm of the heads.

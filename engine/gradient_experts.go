@@ -52,9 +52,10 @@ func (f experts) backward(g *backward, step int, x []float32) error {
 		}
 		g.normGrad(x, &br.norm, r, s)
 		for row := r.row; row < r.row+r.n && f.routerNorm != nil; row++ {
-			clear(g.din.row(row))
-			f.routerGrad(g.din.row(row), t, row, dWeight)
-			f.routerNorm.grad(g.next.row(row), g.din.row(row), x[row*hidden:][:hidden], &s.back)
+			s.out = grow(s.out, hidden)
+			clear(s.out)
+			f.routerGrad(s.out, t, row, dWeight)
+			f.routerNorm.grad(g.next.row(row), s.out, x[row*hidden:][:hidden], &s.back)
 		}
 	})
 	if err == nil && f.shared != nil {
@@ -74,7 +75,7 @@ func (f experts) backward(g *backward, step int, x []float32) error {
 			}
 		}
 	}
-	return nil
+	return g.emitNorm(&br.norm, &g.din, nil)
 }
 
 // routerGrad adds the gradient of the router's input at a row to dst, given the gradients of the

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/kernel"
 )
 
 // logitGradLD is the stride of the rows in a tile of gradients of logits.
@@ -248,6 +249,9 @@ func (h *headBackward) emit() error {
 		if err := g.emit(name, h.hidden.n, c.Vocab, c.Hidden, h); err != nil {
 			return err
 		}
+	}
+	if divisor := g.m.config.LogitDivisor; divisor != 0 { // Load has folded it into the norm's weights.
+		kernel.Scale(h.grad.data, float32(1/divisor))
 	}
 	return g.emitNorm(&g.m.norm, &h.grad, &h.bias)
 }

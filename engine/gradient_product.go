@@ -80,7 +80,7 @@ func (g *backward) emit(name string, n, rows, cols int, of gradient) error {
 // emitLinear passes the wanted gradients of a linear module to the sink; dy is the gradient of its
 // outputs, x its inputs.
 func (g *backward) emitLinear(l *linear, dropped bool, dy, x *operand) error {
-	if name := l.name + ".bias"; l.bias != nil && g.want(name) {
+	if name := model.BiasOf(l.name); l.bias != nil && g.want(name) {
 		if err := g.emit(name, dy.n, 1, dy.cols, sumsOf{dy, dy.cols}); err != nil {
 			return err
 		}

@@ -42,6 +42,22 @@ func (p *Product) Right(dst, v []float32, k int) {
 	})
 }
 
+// ProjectExpert computes [Product.Left] of u and [Product.Right] of v for the matrix of one expert
+// in a stack. The shapes are those of that matrix. The results are zero if no position has passed
+// the expert.
+func (p *Product) ProjectExpert(expert int, left, u, right, v []float32, k int) {
+	clear(left)
+	clear(right)
+	stack, ok := p.of.(stacked)
+	if !ok { // The loss does not depend on this stack.
+		return
+	}
+	if o, reached := stack.of(expert); reached {
+		projectThin(p.m, left, u, k, o.dy, o.x)
+		projectThin(p.m, right, v, k, o.x, o.dy)
+	}
+}
+
 // projectThin writes (by·Fᵀ)ᵀ·with to dst for a matrix F of k x by.cols.
 func projectThin(m *Model, dst, factor []float32, k int, by, with *operand) {
 	t := &m.back.thin

@@ -39,10 +39,11 @@ func GGUFAdapterBytes(ck *model.Checkpoint, cand model.Variant, factors []model.
 
 // planAdapter lays out the adapter of a model's file.
 func planAdapter(ck *model.Checkpoint, cand model.Variant, factors []model.Factors, o GGUFOptions) (*file, error) {
-	base, err := plan(ck, cand, o)
+	parts, err := layOut(ck, cand, o)
 	if err != nil {
 		return nil, err
 	}
+	base := join(parts)
 	alpha, err := alphaOf(factors)
 	if err != nil {
 		return nil, err
@@ -58,7 +59,7 @@ func planAdapter(ck *model.Checkpoint, cand model.Variant, factors []model.Facto
 	f.meta.Set("adapter.type", "lora")
 	f.meta.Set("adapter.lora.alpha", float32(alpha))
 	known := map[string]bool{}
-	for _, m := range base.source.Modules() {
+	for _, m := range ck.Config().BranchModules() {
 		known[m.Name] = true
 	}
 	of := map[string]model.Factors{}
@@ -73,10 +74,12 @@ func planAdapter(ck *model.Checkpoint, cand model.Variant, factors []model.Facto
 		if !ok || t.unit == "" {
 			continue
 		}
-		if rows, cols := t.matrix(); x.Rows != rows || x.Cols != cols || len(x.A) != x.Rank*cols || len(x.B) != rows*x.Rank {
+		rows, cols := t.matrix()
+		experts := rows / t.shape[len(t.shape)-2]
+		if x.Rows != rows || x.Cols != cols || len(x.A) != experts*x.Rank*cols || len(x.B) != rows*x.Rank {
 			return nil, fmt.Errorf("export: the factors of %s, of %d and %d numbers, are of rank %d for %dx%d; in the file it is %dx%d", t.unit, len(x.A), len(x.B), x.Rank, x.Rows, x.Cols, rows, cols)
 		}
-		f.factor(t, model.GGUFFactorA, &model.Matrix{Rows: x.Rank, Cols: x.Cols, Data: x.A}, nil)
+		f.factor(t, model.GGUFFactorA, &model.Matrix{Rows: experts * x.Rank, Cols: x.Cols, Data: x.A}, nil)
 		f.factor(t, model.GGUFFactorB, &model.Matrix{Rows: x.Rows, Cols: x.Rank, Data: x.B}, f.rows(t.unit))
 	}
 	if len(f.tensors) == 0 {
@@ -85,9 +88,13 @@ func planAdapter(ck *model.Checkpoint, cand model.Variant, factors []model.Facto
 	return f, nil
 }
 
-// factor adds a factor of one of the model's tensors.
+// factor adds a factor of one of the model's tensors. The factors of a stack are stacks too.
 func (f *file) factor(t *tensor, suffix string, x *model.Matrix, rows order) {
-	f.tensors = append(f.tensors, &tensor{name: t.name + suffix, unit: t.unit, module: t.module, level: t.level, shape: []int{x.Rows, x.Cols}, kind: packed.F32,
+	shape := []int{x.Rows, x.Cols}
+	if len(t.shape) == 3 {
+		shape = []int{t.shape[0], x.Rows / t.shape[0], x.Cols}
+	}
+	f.tensors = append(f.tensors, &tensor{name: t.name + suffix, unit: t.unit, module: t.module, level: t.level, shape: shape, kind: packed.F32,
 		content: floatRows{name: t.unit + suffix, weights: x, order: rows}})
 }
 

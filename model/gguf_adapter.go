@@ -12,12 +12,13 @@ import (
 	"github.com/paretopress/paretopress/model/gguf"
 )
 
-// Factors is a low-rank change of a linear module (LoRA): Scale·B·A is added to its weights.
+// Factors is a low-rank change of a linear module (LoRA): Scale·B·A is added to its weights. In a
+// stack of experts, each expert has its own A, and its own rows of B.
 type Factors struct {
-	Module           string // Hugging Face name, without ".weight"
+	Module           string // name of the unit
 	Rows, Cols, Rank int
 	Scale            float64   // α/r
-	A, B             []float32 // Rank x Cols and Rows x Rank, row-major
+	A, B             []float32 // Rank x Cols for each expert, and Rows x Rank, row-major
 }
 
 // Suffixes that GGUF files append to the name of a tensor for its factors.
@@ -28,7 +29,7 @@ const (
 
 // Adapter reads a LoRA adapter for the model of a GGUF file, in the layout that llama.cpp loads
 // with --lora: two matrices for each of some linear modules, and one α for all; α = 0 means a scale
-// of 1. Factors are in the order of their modules' names, with rows in Hugging Face's order. Errors
+// of 1. Factors are in the order of their modules' names, with rows in the model's order. Errors
 // name the file, and the tensor if the model lacks it or has it in another shape; they match
 // [ErrMalformed] or [ErrUnsupported] if the content is the cause.
 func (c *Checkpoint) Adapter(path string) (factors []Factors, err error) {
@@ -73,7 +74,7 @@ func (c *Checkpoint) factors(g *gguf.File) ([]Factors, error) {
 	for _, t := range ggufWeights(g) {
 		name, b := strings.CutSuffix(t.Name, GGUFFactorB)
 		name, a := strings.CutSuffix(name, GGUFFactorA)
-		if a == b || len(t.Shape) != 2 {
+		if a == b || len(t.Shape) < 2 {
 			return nil, fault.Unsupported("tensor %s of shape %v (want matrices with names that end with %s or %s)", t.Name, t.Shape, GGUFFactorA, GGUFFactorB)
 		}
 		pair, at := pairs[name], 0
@@ -104,13 +105,16 @@ func (c *Checkpoint) pair(name string, p [2]Tensor) (Factors, error) {
 	if a.Name == "" || b.Name == "" {
 		return Factors{}, fault.Malformed("tensor %s has only one of its two LoRA factors", name)
 	}
-	module := strings.TrimSuffix(c.config.fromGGML(name), ".weight")
-	base, ok := c.tensors[module+".weight"]
-	if !ok || len(base.Shape) != 2 || !strings.HasPrefix(name, "blk.") {
+	modules := c.config.Modules()
+	at := slices.IndexFunc(modules, func(m Module) bool { return m.Tensor == name })
+	if at < 0 {
 		return Factors{}, fault.Malformed("tensor %s is not a linear module of the model", name)
 	}
-	f := Factors{Module: module, Rows: base.Shape[0], Cols: base.Shape[1], Rank: a.Shape[0]}
-	if f.Rank < 1 || f.Rank > min(f.Rows, f.Cols) || a.Shape[1] != f.Cols || b.Shape[0] != f.Rows || b.Shape[1] != f.Rank {
+	m, base := modules[at], c.tensors[WeightOf(modules[at].Name)]
+	f := Factors{Module: m.Name, Rows: m.Rows, Cols: m.Cols, Rank: b.Cols()}
+	wantA, wantB := m, m
+	wantA.Rows, wantB.Cols = m.Count*f.Rank, f.Rank
+	if f.Rank < 1 || f.Rank > min(f.Rows, f.Cols) || !slices.Equal(a.Shape, wantA.Shape()) || !slices.Equal(b.Shape, wantB.Shape()) {
 		return f, fault.Malformed("the factors of tensor %s have shapes %v and %v, the tensor %v", name, a.Shape, b.Shape, base.Shape)
 	}
 	for _, t := range p {
@@ -119,8 +123,6 @@ func (c *Checkpoint) pair(name string, p [2]Tensor) (Factors, error) {
 		}
 	}
 	b.pairs = base.pairs // rows of queries and keys are in the same order as in the model
-	f.A, f.B = make([]float32, f.Rank*f.Cols), make([]float32, f.Rows*f.Rank)
-	a.DecodeRows(0, f.Rank, f.A)
-	b.DecodeRows(0, f.Rows, f.B)
+	f.A, f.B = Decode(a.Weights()).Data, Decode(b.Weights()).Data
 	return f, nil
 }

@@ -32,7 +32,7 @@ func Of(ck *model.Checkpoint, job jobs.Run) (*search.Space, search.Target, error
 }
 
 // OfRun is [Of] for a run that began with the space of a digest; empty: it has not begun. A run of
-// a version that knew no grids, or did not keep MXFP4, keeps its space.
+// a version that knew no grids, did not keep MXFP4 or pruned MTP heads keeps its space.
 func OfRun(ck *model.Checkpoint, job jobs.Run, digest string) (*search.Space, search.Target, error) {
 	sizes, err := SizesOf(ck, job)
 	if err != nil {
@@ -52,6 +52,7 @@ func OfRun(ck *model.Checkpoint, job jobs.Run, digest string) (*search.Space, se
 			return s, target, nil
 		}
 	}
+	sizes.unpruned = ck.Config().Idle()
 	if sizes.grids, err = findGrids(ck, job, sizes); err != nil {
 		return nil, search.Target{}, err
 	}
@@ -75,6 +76,8 @@ type Sizes struct {
 
 	grids map[string]search.Choice // by unit, the level that keeps the grid that it lies on
 	idle  map[string]search.Choice // by unit, the one level of a matrix that no prediction depends on
+
+	unpruned map[string]bool // modules that a sparsity space leaves out
 
 	imports map[string][]search.Choice // by unit, the levels of the job's imports
 }
@@ -172,10 +175,11 @@ func build(c model.Config, job jobs.Run, sizes Sizes) (*search.Space, search.Tar
 func addUnits(s *search.Space, c model.Config, job jobs.Run, target search.Target, sizes Sizes) error {
 	switch job.Space {
 	case jobs.SpaceSparsity:
+		modules := prunedModules(s, c, sizes.unpruned)
 		if job.SparsityPattern != "" {
-			return patternUnits(s, c, job)
+			return patternUnits(s, modules, job)
 		}
-		return sparsityUnits(s, c, job, target)
+		return sparsityUnits(s, modules, job, target)
 	case jobs.SpaceQuant, jobs.SpaceJoint:
 		switch {
 		case sizes.GGUF != nil:

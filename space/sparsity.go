@@ -14,14 +14,27 @@ import (
 // number of weights, as in EvoPress (arXiv 2410.14649).
 const evoPressLevels = 8
 
+// prunedModules returns the modules that are not to stay dense, and adds the others to the fixed
+// bytes. No score depends on an MTP head, so a search would otherwise remove nearly all of it.
+func prunedModules(s *search.Space, c model.Config, dense map[string]bool) (modules []model.Module) {
+	for _, m := range c.Modules() {
+		if dense[m.Name] {
+			s.FixedBytes += level.DenseBytes * int64(m.Rows) * int64(m.Cols)
+		} else {
+			modules = append(modules, m)
+		}
+	}
+	return modules
+}
+
 // sparsityUnits adds the linear modules with their sparsities: see [sparsities] and
 // [evoPressSparsities]. Without a target, the levels are dense and multiples of 1/16.
-func sparsityUnits(s *search.Space, c model.Config, job jobs.Run, target search.Target) error {
-	mean, targeted, err := meanSparsity(s, c, target)
+func sparsityUnits(s *search.Space, modules []model.Module, job jobs.Run, target search.Target) error {
+	mean, targeted, err := meanSparsity(s, modules, target)
 	if err != nil {
 		return err
 	}
-	for _, m := range c.Modules() {
+	for _, m := range modules {
 		n := int64(m.Rows) * int64(m.Cols)
 		u := search.Unit{Name: m.Name, Params: n}
 		var zeros []int64
@@ -54,7 +67,7 @@ func sparsityUnits(s *search.Space, c model.Config, job jobs.Run, target search.
 
 // patternUnits adds the linear modules. Their levels are dense and, if it fits their rows, the
 // job's pattern.
-func patternUnits(s *search.Space, c model.Config, job jobs.Run) error {
+func patternUnits(s *search.Space, modules []model.Module, job jobs.Run) error {
 	l, err := level.Parse(job.SparsityMethod + "-" + job.SparsityPattern)
 	if err != nil {
 		return fmt.Errorf("space: --sparsity-pattern: %w", err)
@@ -63,7 +76,7 @@ func patternUnits(s *search.Space, c model.Config, job jobs.Run) error {
 		return fmt.Errorf("space: --sparsity-pattern: %q is not a pattern such as 2:4", job.SparsityPattern)
 	}
 	fits := false
-	for _, m := range c.Modules() {
+	for _, m := range modules {
 		n := int64(m.Rows) * int64(m.Cols)
 		u := search.Unit{Name: m.Name, Params: n, Levels: []search.Choice{{Name: search.LevelDense, Bytes: level.DenseBytes * n}}}
 		if l.Fits(m.Rows, m.Cols) == nil {
@@ -109,7 +122,7 @@ func evoPressSparsities(n int64, mean float64, delta int64) (zeros []int64) {
 
 // meanSparsity returns the mean sparsity that a target requires. targeted is false if there is no
 // target.
-func meanSparsity(s *search.Space, c model.Config, target search.Target) (mean float64, targeted bool, err error) {
+func meanSparsity(s *search.Space, modules []model.Module, target search.Target) (mean float64, targeted bool, err error) {
 	switch target.Kind {
 	case "":
 		return 0, false, nil
@@ -125,7 +138,7 @@ func meanSparsity(s *search.Space, c model.Config, target search.Target) (mean f
 	if err != nil {
 		return 0, false, err
 	}
-	for _, m := range c.Modules() {
+	for _, m := range modules {
 		params += int64(m.Rows) * int64(m.Cols)
 		most += none.Bytes(m.Rows, m.Cols)
 		least += all.Bytes(m.Rows, m.Cols)

@@ -43,23 +43,24 @@ func besideBytes(ck *model.Checkpoint, job jobs.Run) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	var shapes [][2]int
+	modules := c.TrainedModules(o.Method.Dense())
+	var targets []sparseft.TargetModule
 	perRank, largest := int64(0), 0
-	for _, m := range c.Modules() {
-		shapes = append(shapes, [2]int{m.Rows, m.Cols})
-		perRank += 4 * int64(m.Rows+m.Cols)
-		largest = max(largest, m.Rows, m.Cols)
+	for _, m := range modules {
+		targets = append(targets, sparseft.TargetModule{Name: m.Name, Rows: m.Rows, Cols: m.Cols, Experts: m.Count, Base: sparseft.Dense{}})
+		perRank += 4 * int64(m.Rows+m.Count*m.Cols)
+		largest = max(largest, m.Rows, m.Count*m.Cols)
 	}
-	n, err := o.Bytes(shapes)
+	n, err := o.BytesOf(targets)
 	if err != nil || o.Method != sparseft.LoRA || job.Deployable != jobs.DeployableGGUF {
 		return n, err
 	}
 	rank := int(n / perRank)
 	numbers := make([]float32, rank*largest) // only their number matters
 	var factors []model.Factors
-	for _, m := range c.Modules() {
+	for _, m := range modules {
 		factors = append(factors, model.Factors{Module: m.Name, Rows: m.Rows, Cols: m.Cols, Rank: rank, Scale: o.Alpha / float64(rank),
-			A: numbers[:rank*m.Cols], B: numbers[:m.Rows*rank]})
+			A: numbers[:m.Count*rank*m.Cols], B: numbers[:m.Rows*rank]})
 	}
 	return export.GGUFAdapterBytes(ck, nil, factors, export.GGUFOptions{})
 }

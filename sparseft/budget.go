@@ -16,12 +16,16 @@ type TargetModule struct {
 	// Regrow is the number of weights outside the mask that may be trained with the support [Free]:
 	// as many as were pruned beyond the target size.
 	Regrow int
+	// Experts is the number of matrices if the tensor is a stack with one for each expert, and 0 or 1
+	// otherwise. Rows counts the rows of all of them.
+	Experts int
 }
 
 // tensor is a target with its share of the budget.
 type tensor struct {
 	name       string
 	rows, cols int
+	count      int // matrices in the stack, at least 1
 	base       Base
 	mask       *Mask
 	kept       int // weights that the mask keeps
@@ -29,6 +33,12 @@ type tensor struct {
 	quota      int // trainable weights
 	total      int // weights
 }
+
+// height returns the rows of one matrix of the stack.
+func (t *tensor) height() int { return t.rows / t.count }
+
+// perRank returns the number of weights in factors of rank 1.
+func (t *tensor) perRank() int { return t.rows + t.count*t.cols }
 
 // prepare checks the targets and splits the budget over them.
 func prepare(targets []TargetModule, o Options) ([]*tensor, error) {
@@ -47,7 +57,10 @@ func prepare(targets []TargetModule, o Options) ([]*tensor, error) {
 		}
 		seen[g.Name] = true
 		t := &tensor{name: g.Name, rows: g.Rows, cols: g.Cols, base: g.Base, mask: g.Mask, total: g.Rows * g.Cols}
-		t.kept = t.total
+		t.kept, t.count = t.total, max(1, g.Experts)
+		if t.rows%t.count != 0 {
+			return nil, fmt.Errorf("sparseft: the %d rows of %s cannot be divided among %d experts", t.rows, g.Name, t.count)
+		}
 		if g.Mask != nil {
 			if g.Mask.Len() != t.total {
 				return nil, fmt.Errorf("sparseft: the mask of %s is for %d weights, the tensor has %d", g.Name, g.Mask.Len(), t.total)
@@ -96,6 +109,11 @@ func (o Options) Bytes(shapes [][2]int) (int64, error) {
 	for i, s := range shapes {
 		targets[i] = TargetModule{Name: fmt.Sprint("matrix ", i), Rows: s[0], Cols: s[1], Base: Dense{}}
 	}
+	return o.BytesOf(targets)
+}
+
+// BytesOf is like [Options.Bytes] for targets without masks. It does not read their weights.
+func (o Options) BytesOf(targets []TargetModule) (int64, error) {
 	tensors, err := prepare(targets, o)
 	if err != nil {
 		return 0, err
@@ -107,7 +125,7 @@ func (o Options) Bytes(shapes [][2]int) (int64, error) {
 			return 0, err
 		}
 		for _, t := range tensors {
-			n += 4 * int64(rank) * int64(t.rows+t.cols)
+			n += 4 * int64(rank) * int64(t.perRank())
 		}
 	}
 	for _, t := range tensors {
@@ -152,7 +170,7 @@ func (o Options) rank(tensors []*tensor) (int, error) {
 		var all, each uint64
 		for _, t := range tensors {
 			all += uint64(t.total)
-			each += uint64(t.rows + t.cols)
+			each += uint64(t.perRank())
 		}
 		budget, err := o.budget(all)
 		if err != nil {
@@ -163,11 +181,11 @@ func (o Options) rank(tensors []*tensor) (int, error) {
 		}
 	}
 	for _, t := range tensors {
-		if rank > min(t.rows, t.cols) {
+		if rank > min(t.height(), t.cols) {
 			if o.Rank == 0 {
-				return 0, o.misfit("gives factors of rank %d, more than %s of %d x %d can have", rank, t.name, t.rows, t.cols)
+				return 0, o.misfit("gives factors of rank %d, more than %s of %d x %d can have", rank, t.name, t.height(), t.cols)
 			}
-			return 0, invalid("r", "is %d, more than %s of %d x %d can have", rank, t.name, t.rows, t.cols)
+			return 0, invalid("r", "is %d, more than %s of %d x %d can have", rank, t.name, t.height(), t.cols)
 		}
 	}
 	return rank, nil

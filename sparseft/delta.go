@@ -25,6 +25,7 @@ type Delta struct {
 type TensorDelta struct {
 	Name       string
 	Rows, Cols int
+	Experts    int    // matrices in a stack of experts, whose rows Rows counts together; 0 for one matrix
 	Digest     string // digest of the tensor that training started from, see [Digest]
 
 	Indices []int32   // flat row-major indices, ascending; nil: Values is dense or empty
@@ -32,7 +33,7 @@ type TensorDelta struct {
 
 	Rank  int
 	Scale float64   // α/r
-	A, B  []float32 // Rank x Cols and Rows x Rank: Scale·B·A is added
+	A, B  []float32 // Rank x Cols for each expert, and Rows x Rank: Scale·B·A is added
 	Mask  *Mask     // weights outside it are zero after merging; nil: no mask
 
 	Scales []float32 // for [Quantized.Rescale]
@@ -55,6 +56,9 @@ func (t *Trainer) Delta() *Delta {
 	t.each(func(i int) {
 		g := t.tensors[i]
 		d.Tensors[i] = TensorDelta{Name: g.name, Rows: g.rows, Cols: g.cols, Digest: Digest(g.base, g.rows, g.cols)}
+		if g.count > 1 {
+			d.Tensors[i].Experts = g.count
+		}
 		t.tuners[i].result(&d.Tensors[i])
 	})
 	return d
@@ -86,11 +90,12 @@ const deltaVersion = "1"
 
 // deltaTensor is the metadata of a tensor.
 type deltaTensor struct {
-	Name   string  `json:"name"`
-	Rows   int     `json:"rows"`
-	Cols   int     `json:"cols"`
-	Digest string  `json:"sha256"`
-	Scale  float64 `json:"scale,omitempty"`
+	Name    string  `json:"name"`
+	Rows    int     `json:"rows"`
+	Cols    int     `json:"cols"`
+	Digest  string  `json:"sha256"`
+	Scale   float64 `json:"scale,omitempty"`
+	Experts int     `json:"experts,omitempty"`
 }
 
 // Suffixes of the names of a tensor's parts.
@@ -113,14 +118,14 @@ func (d *Delta) Write(w io.Writer) error {
 	var entries []entry
 	for i := range d.Tensors {
 		t := &d.Tensors[i]
-		list = append(list, deltaTensor{t.Name, t.Rows, t.Cols, t.Digest, t.Scale})
+		list = append(list, deltaTensor{t.Name, t.Rows, t.Cols, t.Digest, t.Scale, t.Experts})
 		if t.Indices != nil {
 			entries = append(entries, entry{t.Name + indicesPart, []int{len(t.Indices)}, t.Indices}, entry{t.Name + valuesPart, []int{len(t.Values)}, t.Values})
 		} else if t.Values != nil {
 			entries = append(entries, entry{t.Name + valuesPart, []int{t.Rows, t.Cols}, t.Values})
 		}
 		if t.Rank > 0 {
-			entries = append(entries, entry{t.Name + aPart, []int{t.Rank, t.Cols}, t.A}, entry{t.Name + bPart, []int{t.Rows, t.Rank}, t.B})
+			entries = append(entries, entry{t.Name + aPart, []int{max(1, t.Experts) * t.Rank, t.Cols}, t.A}, entry{t.Name + bPart, []int{t.Rows, t.Rank}, t.B})
 		}
 		if t.Scales != nil {
 			entries = append(entries, entry{t.Name + scalesPart, []int{len(t.Scales)}, t.Scales})
@@ -188,10 +193,14 @@ func (l deltaTensor) read(parts map[string]entry) (*TensorDelta, error) {
 	if l.Rows <= 0 || l.Cols <= 0 || l.Rows > math.MaxInt32/l.Cols {
 		return nil, fmt.Errorf("it is of %d x %d weights", l.Rows, l.Cols)
 	}
+	count := max(1, l.Experts)
+	if l.Experts < 0 || l.Rows%count != 0 {
+		return nil, fmt.Errorf("its %d rows cannot be divided among %d experts", l.Rows, l.Experts)
+	}
 	if b, err := hex.DecodeString(l.Digest); err != nil || len(b) != sha256.Size {
 		return nil, fmt.Errorf("%q is not an SHA-256", l.Digest)
 	}
-	t := &TensorDelta{Name: l.Name, Rows: l.Rows, Cols: l.Cols, Digest: l.Digest, Scale: l.Scale}
+	t := &TensorDelta{Name: l.Name, Rows: l.Rows, Cols: l.Cols, Experts: l.Experts, Digest: l.Digest, Scale: l.Scale}
 	var err error
 	take := func(part string) any {
 		e := parts[l.Name+part] // without data if there is no such part
@@ -227,8 +236,8 @@ func (l deltaTensor) read(parts map[string]entry) (*TensorDelta, error) {
 	}
 	t.Indices, t.Values, t.Scales = indices, values, scales
 	if low {
-		t.Rank = len(a) / l.Cols
-		if t.Rank < 1 || t.Rank > min(l.Rows, l.Cols) || len(a) != t.Rank*l.Cols || len(b) != l.Rows*t.Rank || !(math.Abs(l.Scale) <= math.MaxFloat32) {
+		t.Rank = len(a) / l.Cols / count
+		if t.Rank < 1 || t.Rank > min(l.Rows, l.Cols) || len(a) != count*t.Rank*l.Cols || len(b) != l.Rows*t.Rank || !(math.Abs(l.Scale) <= math.MaxFloat32) {
 			return nil, fmt.Errorf("factors of %d and %d weights, scaled by %v, for %d x %d", len(a), len(b), l.Scale, l.Rows, l.Cols)
 		}
 		t.A, t.B = a, b

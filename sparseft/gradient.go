@@ -28,6 +28,12 @@ type Factored interface {
 	Right(dst, v []float32, k int)
 }
 
+// stacked is the gradient of a stack of experts, each of which can be multiplied like a [Factored].
+type stacked interface {
+	// ProjectExpert puts U·G in left and V·Gᵀ in right, for the gradient G of one expert's matrix.
+	ProjectExpert(expert int, left, u, right, v []float32, k int)
+}
+
 // Base gives the weights that training starts from. For a quantized level these are the decoded
 // weights.
 type Base interface {

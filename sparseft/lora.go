@@ -6,7 +6,7 @@ import (
 )
 
 // lora trains W + s·B·A, or (W + s·B·A)⊙M with the gradient through M: two factors with AdamW,
-// s = α/r.
+// s = α/r. In a stack of experts, each expert has its own factors.
 //
 // E. Hu et al., LoRA: Low-Rank Adaptation of Large Language Models, arXiv 2106.09685.
 type lora struct {
@@ -14,7 +14,7 @@ type lora struct {
 	masked     bool
 	rank       int
 	scale      float64
-	a, b       []float32 // A, rank x cols, and B, rows x rank
+	a, b       []float32 // A, count x rank x cols, and B, rows x rank
 	sumA, sumB []float32 // summed gradients of the step's microbatches
 	adamA      adam
 	adamB      adam
@@ -27,9 +27,9 @@ type lora struct {
 func newLoRA(t *tensor, o *Options, rank int) *lora {
 	l := &lora{
 		tensor: t, masked: o.LowRank == MergedMasked, rank: rank, scale: o.Alpha / float64(rank),
-		a: make([]float32, rank*t.cols), b: make([]float32, t.rows*rank),
-		sumA: make([]float32, rank*t.cols), sumB: make([]float32, t.rows*rank),
-		adamA: newAdam(rank*t.cols, false), adamB: newAdam(t.rows*rank, false),
+		a: make([]float32, t.count*rank*t.cols), b: make([]float32, t.rows*rank),
+		sumA: make([]float32, t.count*rank*t.cols), sumB: make([]float32, t.rows*rank),
+		adamA: newAdam(t.count*rank*t.cols, false), adamB: newAdam(t.rows*rank, false),
 	}
 	r := random(o.Seed, t.name, "lora_A")
 	bound := 1 / math.Sqrt(float64(t.cols))
@@ -43,9 +43,10 @@ func newLoRA(t *tensor, o *Options, rank int) *lora {
 func (l *lora) block(block []float32, from, to int) {
 	for i := from; i < to; i++ {
 		row := block[(i-from)*l.cols : (i-from+1)*l.cols]
+		first := i / l.height() * l.rank // of this expert's rows in A
 		for q := range l.rank {
-			a := l.a[q*l.cols : (q+1)*l.cols]
-			da := l.da[q*l.cols : (q+1)*l.cols]
+			a := l.a[(first+q)*l.cols:][:l.cols]
+			da := l.da[(first+q)*l.cols:][:l.cols]
 			b := float64(l.b[i*l.rank+q])
 			dot := 0.0
 			for j, g := range row {
@@ -57,28 +58,50 @@ func (l *lora) block(block []float32, from, to int) {
 	}
 }
 
-// project adds to the gradients of the factors without computing the dense gradient.
-func (l *lora) project(g Factored) error {
-	da, db, bT := make([]float32, len(l.a)), make([]float32, len(l.b)), make([]float32, len(l.b))
-	for i := range l.rows {
+// single presents the gradient of one matrix as a stack of one.
+type single struct{ Factored }
+
+func (s single) ProjectExpert(_ int, left, u, right, v []float32, k int) {
+	s.Left(left, u, k)
+	s.Right(right, v, k)
+}
+
+// projector returns g in the form that project needs, or nil if the dense gradient must be used.
+func (l *lora) projector(g Gradient) stacked {
+	f, ok := g.(Factored)
+	switch {
+	case !ok || l.masked:
+		return nil
+	case l.count == 1:
+		return single{f}
+	}
+	s, _ := g.(stacked)
+	return s
+}
+
+// project adds to the gradients of an expert's factors without computing the dense gradient.
+func (l *lora) project(g stacked, expert int) error {
+	rows, sizeA := l.height(), l.rank*l.cols
+	first := expert * rows
+	da, db, bT := make([]float32, sizeA), make([]float32, l.rank*rows), make([]float32, l.rank*rows)
+	for i := range rows {
 		for q := range l.rank {
-			bT[q*l.rows+i] = l.b[i*l.rank+q]
+			bT[q*rows+i] = l.b[(first+i)*l.rank+q]
 		}
 	}
-	g.Left(da, bT, l.rank)
-	g.Right(db, l.a, l.rank)
+	g.ProjectExpert(expert, da, bT, db, l.a[expert*sizeA:][:sizeA], l.rank)
 	if i := finite(da); i >= 0 {
-		return fmt.Errorf("the gradient of %s.lora_A is %v at row %d, column %d", l.name, da[i], i/l.cols, i%l.cols)
+		return fmt.Errorf("the gradient of %s.lora_A is %v at row %d, column %d", l.name, da[i], expert*l.rank+i/l.cols, i%l.cols)
 	}
 	if i := finite(db); i >= 0 {
-		return fmt.Errorf("the gradient of %s.lora_B is %v at row %d, column %d", l.name, db[i], i%l.rows, i/l.rows)
+		return fmt.Errorf("the gradient of %s.lora_B is %v at row %d, column %d", l.name, db[i], first+i%rows, i/rows)
 	}
 	for i, x := range da {
-		l.sumA[i] += float32(l.scale * float64(x))
+		l.sumA[expert*sizeA+i] += float32(l.scale * float64(x))
 	}
-	for i := range l.rows {
+	for i := range rows {
 		for q := range l.rank {
-			l.sumB[i*l.rank+q] += float32(l.scale * float64(db[q*l.rows+i]))
+			l.sumB[(first+i)*l.rank+q] += float32(l.scale * float64(db[q*rows+i]))
 		}
 	}
 	return nil
@@ -122,7 +145,7 @@ func (l *lora) arrays(v *arrays) {
 }
 
 func (l *lora) restored(step int) error {
-	if n, m := l.rank*l.cols, l.rows*l.rank; len(l.a) != n || len(l.sumA) != n || len(l.b) != m || len(l.sumB) != m {
+	if n, m := l.count*l.rank*l.cols, l.rows*l.rank; len(l.a) != n || len(l.sumA) != n || len(l.b) != m || len(l.sumB) != m {
 		return fmt.Errorf("factors of %d and %d weights with sums of %d and %d, want rank %d", len(l.a), len(l.b), len(l.sumA), len(l.sumB), l.rank)
 	}
 	if err := l.adamA.restored(len(l.a), step, false); err != nil {
@@ -134,11 +157,14 @@ func (l *lora) restored(step int) error {
 // addProduct adds rows of s·B·A, summed over the rank in float64, to w.
 func addProduct(w, a, b []float32, scale float64, rank, cols, from, to int) {
 	sum := make([]float64, cols)
+	experts := len(a) / (rank * cols)
+	height := len(b) / rank / experts
 	for i := from; i < to; i++ {
 		clear(sum)
+		first := i / height * rank
 		for q := range rank {
 			x := float64(b[i*rank+q])
-			for j, y := range a[q*cols : (q+1)*cols] {
+			for j, y := range a[(first+q)*cols:][:cols] {
 				sum[j] += float64(x * float64(y))
 			}
 		}
@@ -149,8 +175,13 @@ func addProduct(w, a, b []float32, scale float64, rank, cols, from, to int) {
 }
 
 func (l *lora) add(g Gradient, _ *stepParams) error {
-	if f, ok := g.(Factored); ok && !l.masked {
-		return l.project(f)
+	if s := l.projector(g); s != nil {
+		for expert := range l.count {
+			if err := l.project(s, expert); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
 	l.begin()
 	if err := l.scan(g, l.masked, l); err != nil {

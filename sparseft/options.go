@@ -25,6 +25,9 @@ const (
 // Methods lists all methods.
 var Methods = []Method{SpIELAG, SpIELMA, StaticRandom, StaticGrad, LoRA, DSEE, Full, Scales}
 
+// Dense reports whether the method changes all weights of a matrix without a rank or a budget.
+func (m Method) Dense() bool { return m == Full || m == Scales }
+
 // Policy is a schedule of a rate over the steps.
 type Policy string
 
@@ -254,7 +257,7 @@ func (o Options) lowRank() bool { return o.Method == LoRA || o.Method == DSEE }
 
 // budgeted reports whether the number of trainable weights comes from the budget.
 func (o Options) budgeted() bool {
-	return o.Method != Full && o.Method != Scales && (o.Method != LoRA || o.Rank == 0)
+	return !o.Method.Dense() && (o.Method != LoRA || o.Rank == 0)
 }
 
 // oneOf returns an error if v is not one of the values of an option.

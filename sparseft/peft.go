@@ -104,26 +104,63 @@ func (d *Delta) peftSHiRA(base string) (*PEFT, error) {
 	return p, err
 }
 
+// peftLoRA returns a low-rank delta as a LoRA adapter. Stacks of experts are parameters and not
+// modules in transformers.
 func (d *Delta) peftLoRA(base string) (*PEFT, error) {
 	p := &PEFT{}
-	var modules []string
+	var modules, parameters []string
 	rank, scale := d.Tensors[0].Rank, d.Tensors[0].Scale
+	ranks, alphas := map[string]int{}, map[string]float64{}
 	for i := range d.Tensors {
 		t := &d.Tensors[i]
-		if t.Rank != rank || t.Scale != scale {
+		if t.Scale != scale {
 			return nil, fmt.Errorf("sparseft: the factors of %s have rank %d and scale %v, others %d and %v", t.Name, t.Rank, t.Scale, rank, scale)
 		}
 		name := module(t.Name)
-		modules = append(modules, name)
-		key := peftPrefix + name
-		p.entries = append(p.entries, entry{key + ".lora_A.weight", []int{rank, t.Cols}, t.A}, entry{key + ".lora_B.weight", []int{t.Rows, rank}, t.B})
+		if t.Rank != rank {
+			ranks[name], alphas[name] = t.Rank, scale*float64(t.Rank)
+		}
+		if t.Experts > 1 {
+			parameters = append(parameters, name)
+			name = expertsWrapper(name)
+		} else {
+			modules = append(modules, name)
+		}
+		p.addFactors(peftPrefix+name, t)
 	}
-	err := p.config(map[string]any{
+	config := map[string]any{
 		"peft_type": "LORA", "base_model_name_or_path": base, "task_type": "CAUSAL_LM", "inference_mode": true,
 		"r": rank, "lora_alpha": scale * float64(rank), "lora_dropout": 0.0, "target_modules": modules,
 		"bias": "none", "fan_in_fan_out": false, "init_lora_weights": true,
-	})
-	return p, err
+	}
+	if len(ranks) > 0 {
+		config["rank_pattern"], config["alpha_pattern"] = ranks, alphas
+	}
+	if parameters != nil {
+		config["target_parameters"] = parameters
+	}
+	return p, p.config(config)
+}
+
+// expertsWrapper returns the module in which PEFT keeps the factors of a stack of experts. PEFT wraps
+// the experts' module once for gate_up_proj, and then wraps that wrapper for down_proj.
+func expertsWrapper(parameter string) string {
+	if experts, inner := strings.CutSuffix(parameter, ".gate_up_proj"); inner {
+		return experts + ".base_layer"
+	}
+	return strings.TrimSuffix(parameter, ".down_proj")
+}
+
+// addFactors adds A as [experts, rank, cols] and B as [rows, rank, experts], each stored as a matrix.
+func (p *PEFT) addFactors(key string, t *TensorDelta) {
+	experts := max(1, t.Experts)
+	b, each := make([]float32, len(t.B)), len(t.B)/experts
+	for i, x := range t.B {
+		b[i%each*experts+i/each] = x
+	}
+	p.entries = append(p.entries,
+		entry{key + ".lora_A.weight", []int{experts * t.Rank, t.Cols}, t.A},
+		entry{key + ".lora_B.weight", []int{t.Rows / experts, t.Rank * experts}, b})
 }
 
 // config encodes the configuration, its keys in alphabetical order as PEFT writes them.

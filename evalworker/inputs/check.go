@@ -60,9 +60,6 @@ func Search(ck *model.Checkpoint, job jobs.Run) (out Searched, err error) {
 		return out, fault.Job("--space %s: no layers can be dropped from %s", job.Space, c.Family())
 	}
 	if job.Heal != "" {
-		if c.GGUFLayout() && evaluator.InEngine(c) {
-			return out, fault.Job("--heal: %s cannot be fine-tuned", c.Family())
-		}
 		if !evaluator.InEngine(c) || job.Evaluator == jobs.EvaluatorLlama {
 			return out, fault.Job("--heal: fine-tuning needs gradients, which llama.cpp does not give")
 		}

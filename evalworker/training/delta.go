@@ -88,17 +88,18 @@ func (d *Delta) Apply(s *evaluator.Slot, c model.Variant) (model.Variant, Growth
 	if c == nil {
 		c = model.Variant{}
 	}
-	known := map[string]bool{}
-	for _, m := range s.Config().Modules() {
-		known[m.Name] = true
+	subBlocks := map[string]string{} // by module
+	for _, m := range s.Config().BranchModules() {
+		subBlocks[m.Name] = m.Part
 	}
 	for i := range d.Delta.Tensors {
 		t := &d.Delta.Tensors[i]
-		if !known[t.Name] {
+		subBlock, known := subBlocks[t.Name]
+		if !known {
 			return nil, sum, fault.Job("--delta %s: the model has no linear module %q", d.Name, t.Name)
 		}
 		level, ok := c[t.Name]
-		if _, gone := c[subBlock(t.Name)]; gone || ok && level.Weights == nil {
+		if _, gone := c[subBlock]; gone || ok && level.Weights == nil {
 			return nil, sum, fault.Job("--delta %s: %s is dropped: give the --config that the delta was trained with", d.Name, t.Name)
 		}
 		if !ok {

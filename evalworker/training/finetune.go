@@ -250,6 +250,10 @@ func (t *training) peft(delta *sparseft.Delta) (string, error) {
 	if r, err := hub.Parse(base); err == nil {
 		base = r.Repo()
 	}
+	delta, err := ForTransformers(t.slot.Checkpoint, delta)
+	if err != nil {
+		return "", nil // The delta can still be merged.
+	}
 	adapter, err := delta.PEFT(base)
 	if err != nil {
 		return "", nil // PEFT has no layout for deltas of this method

@@ -43,13 +43,10 @@ func ReadInputs(ctx context.Context, pool *evaluator.Pool, folder string, b *ban
 		return in, err
 	}
 	t := &training{folder: folder, job: job}
-	if t.slot, err = pool.Acquire(ctx, t.key()); err != nil {
+	if t.slot, err = t.acquire(ctx, pool); err != nil {
 		return in, err
 	}
 	defer pool.Release(t.slot)
-	if t.slot.Config().GGUFLayout() {
-		return in, fault.Job("architecture %s cannot be fine-tuned", t.slot.Config().Arch)
-	}
 	in.Model, in.Teacher = t.slot.Key.Digest, t.slot.Key.TeacherDigest
 	if job.Config != "" {
 		if in.Levels, err = evaluator.ReadNames(job.Config, t.slot.Config(), b); err != nil {

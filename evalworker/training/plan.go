@@ -31,14 +31,15 @@ type Plan struct {
 	Model        string  `json:"model"` // for people
 	Method       string  `json:"method"`
 	Objective    string  `json:"objective"`
-	LearningRate float64 `json:"learning_rate"`  // peak of the schedule
-	Trainable    int64   `json:"trainable"`      // parameters
-	Targets      int     `json:"targets"`        // matrices
-	Examples     int     `json:"examples"`       // windows or instructions to train on
-	HeldOut      int     `json:"held_out"`       // examples to measure on
-	Cut          int     `json:"cut,omitempty"`  // examples that are truncated to a window
-	Left         int     `json:"left,omitempty"` // examples left out because they have nothing to predict
-	Note         string  `json:"note,omitempty"` // what a person should know about the text
+	LearningRate float64 `json:"learning_rate"`     // peak of the schedule
+	Trainable    int64   `json:"trainable"`         // parameters
+	Targets      int     `json:"targets"`           // matrices
+	Examples     int     `json:"examples"`          // windows or instructions to train on
+	HeldOut      int     `json:"held_out"`          // examples to measure on
+	Cut          int     `json:"cut,omitempty"`     // examples that are truncated to a window
+	Left         int     `json:"left,omitempty"`    // examples left out because they have nothing to predict
+	Note         string  `json:"note,omitempty"`    // what a person should know about the text
+	NoPEFT       string  `json:"no_peft,omitempty"` // why the model gets no PEFT adapter from a method that has one
 	Steps        int     `json:"steps"`
 	// Tokens is the number of tokens to train on, forward and backward. For instructions it is an
 	// estimate from their mean length.
@@ -74,6 +75,11 @@ func NewPlan(ctx context.Context, job jobs.Training, h *hub.Client) (Plan, error
 		Trainable: trainer.Trainable(), Targets: len(t.targets), Examples: len(t.train.tokens), HeldOut: len(t.measured()), Cut: t.train.truncated(), Left: t.train.skipped,
 		Note: t.note, Steps: t.options.Steps, Tokens: t.tokens(),
 		Regrow: min(t.regrow, trainer.Trainable()),
+	}
+	if m := t.options.Method; !m.Dense() && m != sparseft.LoRA && m != sparseft.DSEE {
+		if err := checkSparsePEFT(t.slot.Checkpoint); err != nil {
+			p.NoPEFT = err.Error()
+		}
 	}
 	for i := range t.targets {
 		n := trainer.DeltaBytes(i)

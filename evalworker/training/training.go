@@ -7,7 +7,6 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/corpus"
@@ -85,7 +84,7 @@ func open(ctx context.Context, p *evaluator.Pool, folder string) (*training, err
 // openJob opens the model, bank, levels and text of a job. The caller must close it.
 func openJob(ctx context.Context, p *evaluator.Pool, folder string, job jobs.Training) (*training, error) {
 	t := &training{folder: folder, job: job}
-	s, err := p.Acquire(ctx, t.key())
+	s, err := t.acquire(ctx, p)
 	if err != nil {
 		return nil, err
 	}
@@ -115,12 +114,22 @@ func (t *training) key() evaluator.Key {
 	return evaluator.Key{Ref: t.job.Model, Digest: t.job.ModelDigest, Numerics: evaluator.MustParseNumerics(t.job.Numerics), Teacher: t.job.Teacher, Fold: evaluator.FoldOf(t.job.Bank)}
 }
 
+// acquire loads the training's model. The caller must release it.
+func (t *training) acquire(ctx context.Context, p *evaluator.Pool) (*evaluator.Slot, error) {
+	s, err := p.Acquire(ctx, t.key())
+	if err != nil {
+		return nil, err
+	}
+	if c := s.Config(); !evaluator.InEngine(c) {
+		p.Release(s)
+		return nil, fault.Job("architecture %s cannot be fine-tuned, because llama.cpp has to evaluate it and gives no gradients", c.Arch)
+	}
+	return s, nil
+}
+
 // load reads levels and examples and sets the options and targets.
 func (t *training) load(b *bank.Bank) (err error) {
 	c := t.slot.Config()
-	if c.GGUFLayout() {
-		return fault.Job("%s cannot be fine-tuned", c.Family())
-	}
 	if t.job.Config != "" {
 		if t.levels, err = evaluator.ReadLevels(t.job.Config, c, b); err != nil {
 			return err
@@ -132,7 +141,7 @@ func (t *training) load(b *bank.Bank) (err error) {
 	if err := t.read(); err != nil {
 		return err
 	}
-	for _, m := range c.Modules() {
+	for _, m := range c.TrainedModules(sparseft.Method(t.job.Method).Dense()) {
 		if err := t.target(m); err != nil {
 			return err
 		}
@@ -213,7 +222,7 @@ func (t *training) target(m model.Module) error {
 	if err != nil {
 		return err
 	}
-	if level, ok := t.base[subBlock(m.Name)]; ok && level.Weights == nil {
+	if level, ok := t.base[m.Part]; ok && level.Weights == nil {
 		return nil
 	}
 	if level, ok := t.base[m.Name]; ok {
@@ -224,6 +233,9 @@ func (t *training) target(m model.Module) error {
 	}
 	rows, cols := weights.Shape()
 	g := sparseft.TargetModule{Name: m.Name, Rows: rows, Cols: cols, Base: baseOf(weights)}
+	if m.Count > 1 { // A narrower level has fewer experts.
+		g.Experts = rows / (m.Rows / m.Count)
+	}
 	if _, quantized := g.Base.(sparseft.Quantized); !quantized && t.job.Method == string(sparseft.Scales) {
 		return nil
 	}
@@ -234,9 +246,6 @@ func (t *training) target(m model.Module) error {
 	t.targets = append(t.targets, g)
 	return nil
 }
-
-// subBlock returns the name of the sub-block that contains a module.
-func subBlock(module string) string { return module[:strings.LastIndexByte(module, '.')] }
 
 // baseOf adapts the weights of a level to the trainer's interface, which is [sparseft.Quantized]
 // for those that have scales.

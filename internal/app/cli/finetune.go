@@ -138,6 +138,9 @@ func (s *session) finetune(ctx context.Context, r resolve.Request[jobs.Training]
 		if err != nil {
 			return err
 		}
+		if plan.NoPEFT != "" {
+			s.Say("note    no PEFT adapter will be written, because %s: merge the delta with export, or use --method lora", plan.NoPEFT)
+		}
 		if plan.Note != "" {
 			s.Say("warning %s", plan.Note)
 		}
