@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -38,7 +37,7 @@ type queryRounding interface{ RoundQueries(x []float32) }
 // plan returns the plan of a candidate. It fails if the model lacks a unit, or if weights have a
 // shape that does not belong to a narrower sub-block: see Config.Narrowed.
 func (m *Model) plan(c model.Variant) (plan, error) {
-	shape, err := m.shape(c)
+	shape, err := m.config.Narrowed(c)
 	if err != nil {
 		return plan{}, err
 	}
@@ -90,6 +89,11 @@ func (m *Model) plan(c model.Variant) (plan, error) {
 		for _, module := range br.modules {
 			ch := choice{key: module.name, name: module.name, weights: module.dense, bias: module.bias, stack: module.stack}
 			if l, ok := take(module.name); ok {
+				if module.name == model.PerLayerEmbedding { // Narrowed checks only the modules of branches.
+					if err := replaceWeights(&ch, l); err != nil {
+						return plan{}, err
+					}
+				}
 				ch.key, ch.weights, ch.inputs = module.name+" "+l.Key(), l.Weights, l.Inputs
 				if l.Bias != nil {
 					ch.bias = l.Bias
@@ -112,24 +116,6 @@ func (m *Model) plan(c model.Variant) (plan, error) {
 		return plan{}, m.unknownUnit(c)
 	}
 	return p, nil
-}
-
-// shape returns the configuration with the widths of a candidate. A listed model has only its own.
-func (m *Model) shape(c model.Variant) (model.Config, error) {
-	if !m.config.GGUFLayout() {
-		return m.config.Narrowed(c)
-	}
-	for _, br := range m.branches {
-		for _, l := range br.modules {
-			if r, ok := c[l.name]; ok && r.Weights == nil {
-				return m.config, fault.Job("engine: %s cannot be %s: modules of architecture %s are not dropped", l.name, r.Name, m.config.Arch)
-			}
-			if err := fits(l.name, l.rows, l.cols, c[l.name]); err != nil {
-				return m.config, err
-			}
-		}
-	}
-	return m.config, nil
 }
 
 // replaceWeights replaces the weights of the embeddings or the head by a level.

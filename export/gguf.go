@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/model"
@@ -74,8 +75,8 @@ const minSplit = 10_000
 // bits otherwise; norms and biases are float32. Dropped blocks are left out and the others
 // renumbered; a model that lacks single sub-blocks is written with llama.cpp's architecture deci.
 //
-// Of a [model.Config.Listed] model, matrices can have types of ggml; all else of its files is
-// copied, as by [RoundGGUF].
+// In the [model.Config.GGUFLayout], tensors that do not change are copied in their order, and a
+// model in several files is written to as many unless o.Split is set.
 //
 // If no type or architecture of llama.cpp can represent a unit, the error names the unit and the
 // nearest type that loads. The format: https://github.com/ggml-org/ggml/blob/master/docs/gguf.md
@@ -83,36 +84,32 @@ func GGUF(path string, ck *model.Checkpoint, cand model.Variant, o GGUFOptions) 
 	if err := CheckVacant(path); err != nil {
 		return GGUFResult{}, err
 	}
-	parts, err := layOut(ck, cand, o)
+	f, err := plan(ck, cand, o)
 	if err != nil {
 		return GGUFResult{}, err
 	}
-	if ck.Config().GGUFLayout() { // its types and its parts are settled
-		return createAll(path, parts, o.Progress)
-	}
-	f := parts[0]
+	before := f.mainType()
 	for _, t := range f.tensors {
 		if t.decide != nil {
 			t.kind = t.decide()
 		}
 	}
-	f.meta.Set("general.file_type", fileTypes[f.mainType()])
-	if o.Within > 0 && f.size() > o.Within && ck.Metadata() == nil { // a GGUF source keeps its keys
-		f.shorten(o.Within)
+	if after := f.mainType(); after != before {
+		f.meta.Set("general.file_type", fileTypes[after])
 	}
-	if err := checkSplit(o.Split); err != nil {
-		return GGUFResult{}, err
+	if o.Within > 0 && f.size() > o.Within && ck.GGUFPath() == "" { // A GGUF source keeps its keys.
+		f.shorten(o.Within)
 	}
 	return createAll(path, f.split(o.Split), o.Progress)
 }
 
-// layOut lays out the files of a candidate. Unless the model is listed, that is one file.
+// layOut lays out the files of a candidate, for their sizes.
 func layOut(ck *model.Checkpoint, cand model.Variant, o GGUFOptions) ([]*file, error) {
-	if ck.Config().GGUFLayout() {
-		return sourceParts(ck, replacements(cand), o)
-	}
 	f, err := plan(ck, cand, o)
-	return []*file{f}, err
+	if err != nil {
+		return nil, err
+	}
+	return f.split(o.Split), nil
 }
 
 // create writes the file to path, where there is none.
@@ -154,7 +151,7 @@ func (f *file) notes(rounded int) (notes []string) {
 		}
 		notes = append(notes, fmt.Sprintf("%d %s rounded to 16 bits.", rounded, are))
 	}
-	if n := f.config.SlidingWindow; n > 0 && f.arch != "gemma3" { // of these architectures llama.cpp has windows for this one alone
+	if n := f.config.SlidingWindow; n > 0 && slices.Contains([]string{"llama", model.GGUFDeci, "qwen2", "qwen3"}, f.arch) {
 		notes = append(notes, fmt.Sprintf("Attention has a window of %d positions, which architecture %s of llama.cpp ignores: results differ beyond it.", n, f.arch))
 	}
 	if f.blind {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/float16"
 	"github.com/paretopress/paretopress/internal/packed"
@@ -31,12 +32,23 @@ func (o order) row(r int) int {
 type storedRows struct {
 	rows  int
 	order order
+	cols  []int // the columns that are copied, in whole blocks; nil: all
 	row   func(r int) []byte
 }
 
-func (s storedRows) write(w io.Writer, _ packed.GGMLType) (bool, error) {
+func (s storedRows) write(w io.Writer, t packed.GGMLType) (bool, error) {
+	var kept []byte
+	block, size := t.Block(), t.BlockBytes()
 	for r := range s.rows {
-		if _, err := w.Write(s.row(s.order.row(r))); err != nil {
+		row := s.row(s.order.row(r))
+		if s.cols != nil {
+			kept = kept[:0]
+			for i := 0; i < len(s.cols); i += block {
+				kept = append(kept, row[s.cols[i]/block*size:][:size]...)
+			}
+			row = kept
+		}
+		if _, err := w.Write(row); err != nil {
 			return false, err
 		}
 	}
@@ -121,5 +133,31 @@ func (v vector) write(w io.Writer, _ packed.GGMLType) (bool, error) {
 		return false, err
 	}
 	_, err = w.Write(b)
+	return false, err
+}
+
+// asStored is a tensor that is copied as it is stored.
+type asStored []byte
+
+func (s asStored) write(w io.Writer, _ packed.GGMLType) (bool, error) {
+	for part := range slices.Chunk([]byte(s), reportEvery) { // so that progress is seen, and the writing can be ended
+		if _, err := w.Write(part); err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+// converted is a tensor of a folder that is written as its GGUF file has it.
+type converted struct {
+	ck   *model.Checkpoint
+	name string
+}
+
+func (c converted) write(w io.Writer, _ packed.GGMLType) (bool, error) {
+	data, err := c.ck.StoredBytes(c.name)
+	if err == nil {
+		_, err = io.CopyBuffer(w, data, make([]byte, min(1<<20, data.Size())))
+	}
 	return false, err
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/model/gguf"
 )
 
 // FewerExperts rewrites the GGUF file of a mixture of experts with only some experts in each block.
@@ -33,11 +34,8 @@ func FewerExpertsBytes(ck *model.Checkpoint, keep map[int][]int, o GGUFOptions) 
 }
 
 func fewerExperts(ck *model.Checkpoint, keep map[int][]int, o GGUFOptions) ([]*file, error) {
-	parts, err := sourceParts(ck, nil, GGUFOptions{Name: o.Name})
+	f, err := plan(ck, nil, GGUFOptions{Name: o.Name, Split: o.Split})
 	if err != nil {
-		return nil, err
-	}
-	if err := checkSplit(o.Split); err != nil {
 		return nil, err
 	}
 	all, n := ck.Config().Experts, 0
@@ -47,30 +45,22 @@ func fewerExperts(ck *model.Checkpoint, keep map[int][]int, o GGUFOptions) ([]*f
 	if err := all.Check(n); err != nil {
 		return nil, fmt.Errorf("export: %w", err)
 	}
-	for i, source := range ck.Parts() {
-		for j, from := range source.Tensors {
-			block, ok, err := all.Entries(from)
-			if err != nil {
-				return nil, fmt.Errorf("export: %w", err)
-			}
-			if !ok {
-				continue
-			}
-			if len(keep[block]) != n {
-				return nil, fmt.Errorf("export: layer %d keeps %d experts and others %d, but llama.cpp needs the same number in every layer", block, len(keep[block]), n)
-			}
-			t := parts[i].tensors[j]
-			t.shape = append([]int{n}, from.Shape[1:]...)
-			t.content = keptEntries{ck, from.Name, keep[block]}
+	for _, t := range f.tensors {
+		block, ok, err := all.Entries(gguf.Tensor{Name: t.name, Shape: t.shape})
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("export: %w", err)
+		case ok && len(keep[block]) != n:
+			return nil, fmt.Errorf("export: layer %d keeps %d experts and others %d, "+
+				"but llama.cpp needs the same number in every layer", block, len(keep[block]), n)
+		case ok:
+			t.shape, t.content = append([]int{n}, t.shape[1:]...), keptEntries{ck, t.name, keep[block]}
 		}
 	}
 	if n < all.Count {
-		parts[0].meta.Set(parts[0].arch+".expert_count", uint32(n))
+		f.meta.Set(f.arch+".expert_count", uint32(n))
 	}
-	if o.Split == 0 {
-		return parts, nil
-	}
-	return join(parts).split(o.Split), nil
+	return f.split(o.Split), nil
 }
 
 // keptEntries is a tensor with the entries of some experts.

@@ -88,7 +88,7 @@ func TestAllExperts(t *testing.T) {
 			t.Errorf("%v: %v", keep, err)
 		}
 	}
-	if _, err := FewerExperts(filepath.Join(dir, "no.gguf"), ggufTiny(t, families()["llama"]), nil, GGUFOptions{}); err == nil || !strings.Contains(err.Error(), "not a GGUF file") {
+	if _, err := FewerExperts(filepath.Join(dir, "no.gguf"), ggufTiny(t, families()["llama"]), nil, GGUFOptions{}); err == nil || !strings.Contains(err.Error(), "has no experts") {
 		t.Errorf("a folder: %v", err)
 	}
 }

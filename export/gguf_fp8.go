@@ -5,37 +5,22 @@ import (
 
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
-	"github.com/paretopress/paretopress/model/gguf"
 )
 
 // dropFP8Scales removes the scales of the matrices that were FP8 in the source and have another type
 // now. Their new values include the scale, so llama.cpp would apply it twice.
-func dropFP8Scales(ck *model.Checkpoint, parts ...*file) {
+func (f *file) dropFP8Scales(ck *model.Checkpoint) {
 	stale := map[string]bool{}
-	for _, part := range parts {
-		for _, t := range part.tensors {
-			source, err := ck.Tensor(t.unit)
-			if err != nil || t.kind == packed.F8E4M3 {
-				continue
-			}
-			for _, name := range source.FP8Scales() {
-				stale[name] = true
-			}
+	for _, t := range f.tensors {
+		source, err := ck.Tensor(t.unit)
+		if err != nil || t.kind == packed.F8E4M3 {
+			continue
+		}
+		for _, name := range source.FP8Scales() {
+			stale[name] = true
 		}
 	}
-	if len(stale) == 0 {
-		return
-	}
-	count := 0
-	for _, part := range parts {
-		part.tensors = slices.DeleteFunc(part.tensors, func(t *tensor) bool { return stale[t.name] })
-		count += len(part.tensors)
-	}
-	if len(parts) > 1 {
-		for _, part := range parts {
-			part.meta.Set(gguf.KeySplitTensors, int32(count))
-		}
-	}
+	f.tensors = slices.DeleteFunc(f.tensors, func(t *tensor) bool { return stale[f.reduced.Source(t.name)] })
 }
 
 // fp8Notes returns a note if some matrices of a file keep the source's type F8_E4M3.

@@ -1,6 +1,7 @@
 package export
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/paretopress/paretopress/model"
@@ -47,9 +48,7 @@ func setGiven(meta *gguf.Metadata, keys [][2]string) {
 
 // apply returns metadata with the label's keys instead of the source's.
 func (l Label) apply(meta gguf.Metadata) gguf.Metadata {
-	for _, prefix := range sourceKeys {
-		meta = without(meta, prefix)
-	}
+	meta = without(meta, sourceKeys...)
 	o := l.Origin
 	if l.Name != "" {
 		tokenizer.RenameGGUF(&meta, l.Name)
@@ -85,12 +84,17 @@ func Relabel(path string, ck *model.Checkpoint, l Label, o GGUFOptions) (GGUFRes
 	if err := checkSplit(o.Split); err != nil {
 		return GGUFResult{}, err
 	}
-	parts, err := sourceParts(ck, nil, GGUFOptions{})
+	if ck.Parts() == nil {
+		return GGUFResult{}, errors.New("export: the model is not a GGUF file")
+	}
+	whole, err := plan(ck, nil, GGUFOptions{})
 	if err != nil {
 		return GGUFResult{}, err
 	}
-	whole := join(parts)
-	whole.meta = l.apply(whole.meta)
+	if !ck.Config().GGUFLayout() { // The plan would reorder the tensors, and undo a rotation.
+		whole.meta, whole.tensors = storedKeys(ck.Parts()[0]), storedTensors(ck)
+	}
+	whole.meta, whole.others = l.apply(without(whole.meta, "split.")), nil
 	return createAll(path, whole.split(o.Split), o.Progress)
 }
 

@@ -13,11 +13,20 @@ import (
 
 // keys sets the metadata of the file: the keys of a GGUF checkpoint with the necessary changes, or
 // else the keys that llama.cpp's converter writes for a configuration and a tokenizer.
-func (f *file) keys(ck *model.Checkpoint, name string) error {
-	if stored := ck.Metadata(); stored != nil {
-		f.copyKeys(stored)
-	} else if err := f.convertKeys(ck, name); err != nil {
-		return err
+func (f *file) keys(ck *model.Checkpoint, name string, changed bool) error {
+	switch {
+	case ck.GGUFPath() == "":
+		if err := f.convertKeys(ck, name); err != nil {
+			return err
+		}
+	case !f.source.GGUFLayout(): // The tensors are laid out anew, without those of a vision encoder.
+		arch := ck.Metadata().String("general.architecture")
+		f.copyKeys(without(ck.Metadata(), "general.alignment", "split.", arch+".vision.", arch+".mm."))
+	default:
+		f.copyKeys(storedKeys(ck.Parts()[0]))
+		if !changed {
+			return nil
+		}
 	}
 	f.meta.Set("general.architecture", f.arch)
 	f.meta.Set("general.quantization_version", uint32(2))
@@ -49,9 +58,7 @@ func (f *file) shorten(limit int64) {
 	}
 	for _, keys := range [][]string{spare, slices.Concat(spare, sampling)} {
 		short := *f
-		for _, key := range keys {
-			short.meta = without(short.meta, key)
-		}
+		short.meta = without(f.meta, keys...)
 		if short.size() > limit {
 			continue
 		}
@@ -70,24 +77,25 @@ const keyAddEOS = "tokenizer.ggml.add_eos_token" // false by default
 func (f *file) copyKeys(stored gguf.Metadata) {
 	arch := stored.String("general.architecture")
 	for _, k := range stored {
-		if k.Key == "general.alignment" || strings.HasPrefix(k.Key, "split.") {
-			continue // describes the checkpoint's own file
-		}
 		if part, ok := strings.CutPrefix(k.Key, arch+"."); ok {
-			if strings.HasPrefix(part, "vision.") || strings.HasPrefix(part, "mm.") {
-				continue // the file has no such part
-			}
 			k.Key = f.arch + "." + part
-			if v, ok := gguf.Pick(k.Value, f.source.Layers, f.blocks); ok && len(f.blocks) < f.source.Layers {
+			if v, ok := gguf.Pick(k.Value, f.source.Layers, f.reduced.Blocks); ok && !strings.Contains(part, "section") {
 				k.Value = v
 			}
 		}
 		f.meta = append(f.meta, k)
 	}
-	if len(f.blocks) < f.source.Layers {
-		f.meta.Set(f.arch+".block_count", uint32(f.config.Layers))
+	if !f.source.Listed() {
+		f.config.WriteWidths(&f.meta, f.arch, f.source)
 	}
-	f.config.WriteWidths(&f.meta, f.arch, f.source)
+}
+
+// storedKeys returns a copy of the keys of a file, without an alignment that exports do not have.
+func storedKeys(source *gguf.File) gguf.Metadata {
+	if align, err := source.Int("general.alignment", gguf.Alignment); err != nil || align != gguf.Alignment {
+		return without(source.Metadata, "general.alignment")
+	}
+	return slices.Clone(source.Metadata)
 }
 
 // sentences turns the warnings of a checkpoint into notes.
@@ -106,11 +114,7 @@ func (f *file) convertKeys(ck *model.Checkpoint, name string) error {
 		f.meta.Set("general.name", name)
 		setGiven(&f.meta, OriginOf(ck, "").licenseKeys()) // like the name, no part of the sizes that a search counts
 	}
-	if ck.Config().GGUFLayout() {
-		f.meta = append(f.meta, without(ck.Parts()[0].Metadata, "general.")...)
-	} else {
-		f.config.WriteGGUF(&f.meta, f.arch)
-	}
+	f.config.WriteGGUF(&f.meta, f.arch)
 	v, err := ck.Vocabulary()
 	if err != nil {
 		return err
@@ -130,4 +134,11 @@ func (f *file) convertKeys(ck *model.Checkpoint, name string) error {
 			"tokens are taken: put the tokens that matter first in eos_token_id of %s, and export again.", v.Tokens[id].Text, id, model.GenerationFile))
 	}
 	return nil
+}
+
+// without returns metadata without the keys that begin with any of the prefixes.
+func without(m gguf.Metadata, prefixes ...string) gguf.Metadata {
+	return slices.DeleteFunc(slices.Clone(m), func(e gguf.Entry) bool {
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(e.Key, prefix) })
+	})
 }

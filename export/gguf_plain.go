@@ -14,11 +14,11 @@ func PlainGGUF(path string, ck *model.Checkpoint, kind packed.GGMLType) (GGUFRes
 	if err := CheckVacant(path); err != nil {
 		return GGUFResult{}, err
 	}
-	parts, err := layOut(ck, nil, GGUFOptions{})
+	f, err := plan(ck, nil, GGUFOptions{})
 	if err != nil {
 		return GGUFResult{}, err
 	}
-	f := join(parts)
+	f.meta = without(f.meta, "split.")
 	for _, t := range f.tensors {
 		if t.unit == "" {
 			if _, ok := t.content.(floatRows); ok { // embeddings of positions, which are small
@@ -32,23 +32,19 @@ func PlainGGUF(path string, ck *model.Checkpoint, kind packed.GGMLType) (GGUFRes
 		}
 		order := f.rows(t.unit)
 		plain := floatRows{name: t.unit, weights: w, order: order}
-		rows, cols := w.Shape()
+		_, cols := w.Shape()
 		_, isConverted := t.content.(converted)
 		switch {
 		case kind == packed.F32:
 			t.kind, t.content = kind, plain
 		case kind == packed.Q8_0 && cols%kind.Block() == 0:
-			t.kind, t.content = kind, roundedRows{name: t.unit, rows: rows, cols: cols, level: eightBits, decode: func(dst []float32, first, n int) {
-				for i := range n {
-					w.DecodeRows(order.row(first+i), 1, dst[i*cols:][:cols])
-				}
-			}}
+			t.round(w, eightBits, order)
 		case isConverted && t.kind != packed.F32: // has 16 bits already
 		default:
 			t.kind, t.content = halfType(w), plain
 		}
 	}
-	dropFP8Scales(ck, f)
+	f.dropFP8Scales(ck)
 	return f.create(path, nil)
 }
 

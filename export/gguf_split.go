@@ -17,10 +17,15 @@ func checkSplit(limit int64) error {
 	return nil
 }
 
-// split distributes the tensors, in order, over files of at most limit bytes; 0: one file. A tensor
-// that is larger has a file of its own. The first file has the metadata.
+// split distributes the tensors, in order, over files of at most limit bytes. A tensor that is
+// larger has a file of its own. The first file has the metadata. If limit is 0, the tensors stay in
+// the files that they come from.
 func (f *file) split(limit int64) []*file {
-	if limit == 0 || f.size() <= limit {
+	if limit == 0 {
+		return f.splitLikeSource()
+	}
+	f.meta = without(f.meta, "split.")
+	if f.size() <= limit {
 		return []*file{f}
 	}
 	const keys = 256 // bytes of the keys of a part, and of the padding after its header
@@ -43,6 +48,23 @@ func (f *file) split(limit int64) []*file {
 		p.meta.Set(gguf.KeySplitNo, uint16(i))
 		p.meta.Set(gguf.KeySplitCount, uint16(len(parts)))
 		p.meta.Set(gguf.KeySplitTensors, int32(len(f.tensors)))
+	}
+	return parts
+}
+
+func (f *file) splitLikeSource() []*file {
+	parts := []*file{{layout: f.layout, meta: f.meta, warnings: f.warnings}}
+	for _, source := range f.others {
+		parts = append(parts, &file{layout: f.layout, meta: storedKeys(source)})
+	}
+	for _, t := range f.tensors {
+		part := parts[min(t.part, len(f.others))]
+		part.tensors = append(part.tensors, t)
+	}
+	if len(parts) > 1 {
+		for _, part := range parts {
+			part.meta.Set(gguf.KeySplitTensors, int32(len(f.tensors)))
+		}
 	}
 	return parts
 }

@@ -29,10 +29,26 @@ func ParseAssignment(names map[string]string) (Assignment, error) {
 	return a, nil
 }
 
-// Expand replaces the width of an MLP and the groups of attention by levels of their modules:
+// Expand is like [Assignment.ExpandFor] for a model of the Llama family.
+func (a Assignment) Expand() Assignment { return a.expand(model.Members) }
+
+// ExpandFor replaces the width of an MLP and the groups of attention by levels of their modules:
 // width-1024, or width-1024+q8_0 if the module also has a level. The result has no level for these
 // sub-blocks themselves.
-func (a Assignment) Expand() Assignment {
+func (a Assignment) ExpandFor(c model.Config) Assignment {
+	return a.expand(func(subBlock string) (names []string) {
+		br, ok := c.Branch(subBlock)
+		if !ok { // The evaluator reports it.
+			return []string{subBlock}
+		}
+		for _, m := range br.Modules {
+			names = append(names, m.Name)
+		}
+		return names
+	})
+}
+
+func (a Assignment) expand(members func(subBlock string) []string) Assignment {
 	out, own := a, false
 	for unit, l := range a {
 		if !model.IsSubBlock(unit) || !l.Narrower() {
@@ -42,7 +58,7 @@ func (a Assignment) Expand() Assignment {
 			out, own = maps.Clone(a), true
 		}
 		delete(out, unit)
-		for _, module := range model.Members(unit) {
+		for _, module := range members(unit) {
 			if joined := a[module]; joined != Drop {
 				out[module] = joined.Narrow(l)
 			}
@@ -55,7 +71,7 @@ func (a Assignment) Expand() Assignment {
 // divided by the number of their weights. Modules of a dropped sub-block take no space.
 func (a Assignment) Bytes(c model.Config) (size int64, bits float64, err error) {
 	var weights, linear, others int64
-	a = a.Expand()
+	a = a.ExpandFor(c)
 	for _, m := range c.Matrices() {
 		l := a[m.Name]
 		if a[m.Part] == Drop {

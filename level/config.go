@@ -28,7 +28,7 @@ func ParseConfig(name string, data []byte, c model.Config, aliases Aliases) (Ass
 	for _, m := range c.Matrices() {
 		p.known[m.Name] = m
 		p.tensors[m.Tensor], p.tensors[strings.TrimSuffix(m.Tensor, ".weight")] = m.Name, m.Name
-		if m.Part != "" {
+		if m.Last() {
 			p.known[m.Part] = m
 		}
 	}
@@ -56,7 +56,7 @@ func ParseConfig(name string, data []byte, c model.Config, aliases Aliases) (Ass
 			return nil, fmt.Errorf("%s:%d: %s: %w", name, p.seen[unit], unit, err)
 		}
 	}
-	if p.dropLines > 0 && p.dropLines != c.Layers {
+	if p.dropLines > 0 && p.dropLines != c.Layers && p.dropLines != c.Layers-c.MTPLayers {
 		return nil, fmt.Errorf("%s: %d lines of dropped sub-blocks for a model of %d blocks", name, p.dropLines, c.Layers)
 	}
 	return p.out, nil
@@ -94,7 +94,7 @@ func short(text string) string {
 type configParser struct {
 	config    model.Config
 	aliases   Aliases
-	known     map[string]model.Module // unit → module; of a sub-block any of its modules
+	known     map[string]model.Module // unit → module; of a sub-block a last one
 	tensors   map[string]string       // tensor in GGUF files, with or without ".weight" → unit
 	seen      map[string]int          // unit → line
 	dropLines int
@@ -151,8 +151,9 @@ func (p *configParser) line(number int, text string) error {
 		return fmt.Errorf("sub-block %s can be dense or drop, or have a width as in width-1024, not %s", unit, level)
 	case subBlock && m.Role.Sub() == model.Attention && !plain && (l.groups == 0 || l.Stored()):
 		return fmt.Errorf("sub-block %s can be dense or drop, or have fewer KV heads as in groups-2, not %s", unit, level)
-	case l.Narrower() && !p.config.Narrows():
-		return fmt.Errorf("%s cannot be %s: heads and channels of architecture %s cannot be pruned individually", unit, level, p.config.Arch)
+	case l.Narrower() && !outside && !p.narrows(unit):
+		return fmt.Errorf("%s cannot be %s: its heads and channels cannot be pruned individually; "+
+			"only MLPs without experts, and attention that shares no keys, can be narrower", unit, level)
 	case l.Narrower() && !subBlock:
 		return fmt.Errorf("%s cannot be %s: width levels apply to an MLP, such as %s, and groups levels apply to attention", unit, level, p.config.SubBlock(0, model.MLP))
 	case outside && l == Drop:
@@ -164,6 +165,12 @@ func (p *configParser) line(number int, text string) error {
 		p.out[unit] = l
 	}
 	return nil
+}
+
+// narrows reports whether a unit is, or belongs to, a branch that can be narrower.
+func (p *configParser) narrows(unit string) bool {
+	br, ok := p.config.Branch(unit)
+	return ok && p.config.CanNarrow(br)
 }
 
 // fits returns an error if the level of a unit is not possible together with the others.
@@ -179,7 +186,7 @@ func (p *configParser) fits(unit string) error {
 		}
 		return nil
 	}
-	if p.out[m.Part].Narrower() && l.Stored() {
+	if p.out[m.Part].Narrower() && l.Stored() && p.narrows(unit) {
 		l = l.Narrow(p.out[m.Part])
 		if l.Calibrated() {
 			return ErrCalibratedWidth(l)

@@ -42,7 +42,7 @@ func (a Assignment) EvoPressDrops(c model.Config) ([]byte, error) {
 		return a[name] == Drop
 	}
 	var b bytes.Buffer
-	for i := range c.Layers {
+	for i := range c.Layers - c.MTPLayers {
 		attention, mlp := dropped(i, model.Attention), dropped(i, model.MLP)
 		switch {
 		case attention && mlp:

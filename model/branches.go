@@ -1,6 +1,8 @@
 package model
 
-import "slices"
+import (
+	"slices"
+)
 
 // Module is a linear layer: the matrix [Rows x Cols] that maps Cols inputs to Rows outputs, or a
 // stack of such matrices that are stored as one tensor. Config lists those in the blocks as Modules
@@ -41,7 +43,8 @@ func (c Config) ActiveWeights(m Module) int64 {
 }
 
 // Branch is a part of a block: it reads the residual stream through a norm, and its output is added
-// to the residual stream.
+// to the residual stream. The branches of a block that have the same Sub form one sub-block, which
+// is dropped as a whole.
 type Branch struct {
 	Name    string // of the unit that drops it: model.layers.0.mlp or blk.0.ffn
 	Block   int
@@ -180,7 +183,7 @@ func (c Config) SubBlocks() []string {
 	for _, br := range c.Branches() {
 		names = append(names, br.Name)
 	}
-	return names
+	return slices.Compact(names)
 }
 
 // Shape returns the shape of the matrix of a role in a block of the given width.

@@ -209,6 +209,8 @@ func gemma4Mixture(p *params) {
 // [Vocab x Layers*width], block after block in a row. It is looked up, like the embeddings.
 const PerLayerEmbedding = "per_layer_token_embd.weight"
 
+const perLayerProjection = "per_layer_model_proj.weight"
+
 // Indices in [Branch.Tensors] of a branch of KindPerLayer. All blocks share these tensors.
 const (
 	PerLayerTable      = iota // PerLayerEmbedding
@@ -226,17 +228,17 @@ func gemma4Block(c Config, b int) []Branch {
 	all := denseBlock(c, b)
 	if n := c.Experts.Count; n > 0 {
 		all[1].Beside, all[1].After = c.name(b, "post_ffw_norm_1"), ""
-		br := c.experts(b, "experts")
+		br := c.experts(b)
 		br.Norm, br.Beside = c.name(b, "pre_ffw_norm_2"), c.name(b, "post_ffw_norm_2")
 		br.Tensors = append(br.Tensors,
 			TensorSpec{c.name(b, "ffn_gate_inp.scale"), []int{c.Hidden}}, TensorSpec{c.name(b, "ffn_down_exps.scale"), []int{n}})
 		all = append(all, br)
 	}
 	if width := c.PerLayerDim; width > 0 {
-		br := Branch{Name: c.name(b, "per_layer"), Block: b, Sub: MLP, Kind: KindPerLayer, After: c.name(b, "post_norm")}
+		br := Branch{Name: c.SubBlock(b, MLP), Block: b, Sub: MLP, Kind: KindPerLayer, After: c.name(b, "post_norm")}
 		br.Tensors = []TensorSpec{
 			PerLayerTable:      {PerLayerEmbedding, []int{c.Vocab, c.Layers * width}},
-			PerLayerProjection: {"per_layer_model_proj.weight", []int{c.Layers * width, c.Hidden}},
+			PerLayerProjection: {perLayerProjection, []int{c.Layers * width, c.Hidden}},
 			PerLayerNorm:       {"per_layer_proj_norm.weight", []int{width}},
 		}
 		c.addModule(&br, "inp_gate", Gate, width, c.Hidden)

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/paretopress/paretopress/model/gguf"
@@ -27,7 +28,8 @@ const (
 
 // FitsDeci reports whether [GGUFDeci] has the parts of the model's blocks.
 func (c Config) FitsDeci() bool {
-	return !c.GGUFLayout() && !c.QKNorm && !c.LayerNorm && !c.LearnedPositions && !c.FusedQKV && !c.Ungated && c.Activation == SiLU
+	arch := c.GGUFArch()
+	return (arch == llama.gguf || arch == qwen2.gguf) && !c.Listed() && c.Experts.Count == 0
 }
 
 // NeedsDeci reports whether a file with the blocks of c, which come from a model was, needs
@@ -37,11 +39,38 @@ func (c Config) NeedsDeci(arch string, was Config) bool {
 	return c.Absent != nil || c.Widths != nil || arch == "qwen2" && c.Heads < was.Heads
 }
 
+// GGUFArch returns the architecture with which llama.cpp loads the smaller model: the family's own,
+// or [GGUFDeci]. If there is none, the error says which shape llama.cpp lacks and what to do.
+func (r Reduced) GGUFArch() (string, error) {
+	c, arch := r.Config, r.source.GGUFArch()
+	switch single := slices.Index(c.Absent, true); {
+	case c.FitsDeci() && c.NeedsDeci(arch, r.source):
+		arch = GGUFDeci
+	case single >= 0 && !c.inMTP(single/2):
+		block := r.Blocks[single/2]
+		return "", fmt.Errorf("only %s is dropped, but architecture %s of llama.cpp needs attention and MLP in every block: "+
+			"drop all of block %d, or keep it", c.SubBlock(block, Sub(single%2)), arch, block)
+	case c.Widths != nil && !c.family().layerWidths:
+		return "", fmt.Errorf("%s, but architecture %s of llama.cpp needs one width for all layers: "+
+			"give every layer the same width", c.WidthDifference(r.Blocks), arch)
+	}
+	switch err := c.CheckGGUF(); {
+	case err != nil && r.source.CheckGGUF() == nil:
+		return "", fmt.Errorf("%w: keep all blocks and heads, or write a Hugging Face checkpoint", err)
+	case err != nil:
+		return "", fmt.Errorf("%w: write a Hugging Face checkpoint, as run --deployable vllm does", err)
+	case c.SlidingWindow > 0 && c.FullLayers > 0 && c.FullLayers < c.Layers:
+		return "", fmt.Errorf("the first %d blocks have no sliding window but the others do, "+
+			"which GGUF cannot express for architecture %s", c.FullLayers, arch)
+	}
+	return arch, nil
+}
+
 // DeciPlaceholders lists the tensors, by their names in the file, that [GGUFDeci] needs for absent
 // sub-blocks: there a block without an MLP has no attention either, and the width of a head is derived
 // from the first block.
 func (c Config) DeciPlaceholders() (list []TensorSpec) {
-	for b := range c.Layers {
+	for b := range c.Layers - c.MTPLayers {
 		add := func(part string, shape ...int) {
 			list = append(list, TensorSpec{ggml.of(b, part) + weightSuffix, shape})
 		}

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"bytes"
 	"math"
 	"slices"
 
@@ -32,22 +33,33 @@ func (c Config) PairedRows(module string) func(r int) int {
 	}
 }
 
-// WriteWidths sets the keys of an architecture for the widths that all blocks share, where they
-// differ from the widths in was. The width of a head then has to be stored, since it is no longer
-// the hidden size divided by the number of heads.
+// WriteWidths updates the keys of a GGUF file of the model was, where c has other widths or blocks.
+// With fewer heads the width of a head has to be stored, since it is no longer the hidden size
+// divided by their number.
 func (c Config) WriteWidths(m *gguf.Metadata, arch string, was Config) {
-	set := func(key string, n int) { m.Set(arch+"."+key, uint32(n)) }
-	if c.FFN != was.FFN {
-		set("feed_forward_length", c.FFN)
+	var before, after gguf.Metadata
+	was.WriteGGUF(&before, arch)
+	c.WriteGGUF(&after, arch)
+	stale := map[string][]byte{}
+	for _, e := range before {
+		stale[e.Key] = e.Value
 	}
-	if c.Heads == was.Heads && c.KVHeads == was.KVHeads {
-		return
+	if c.Heads != was.Heads || c.KVHeads != was.KVHeads {
+		for _, key := range []string{"attention.head_count_kv", "attention.key_length", "attention.value_length", "rope.dimension_count"} {
+			stale[arch+"."+key] = nil
+		}
 	}
-	set("attention.head_count", c.Heads)
-	set("attention.head_count_kv", c.KVHeads)
-	for _, key := range []string{"attention.key_length", "attention.value_length", "rope.dimension_count"} {
-		set(key, c.HeadDim)
+	for _, e := range after {
+		switch at := slices.IndexFunc(*m, func(old gguf.Entry) bool { return old.Key == e.Key }); {
+		case bytes.Equal(e.Value, stale[e.Key]):
+		case at < 0:
+			*m = append(*m, e)
+		default:
+			(*m)[at] = e
+		}
+		delete(stale, e.Key)
 	}
+	*m = slices.DeleteFunc(*m, func(e gguf.Entry) bool { return stale[e.Key] != nil })
 }
 
 // WriteGGUF sets the keys of an architecture as llama.cpp's converter does for this configuration.

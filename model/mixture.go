@@ -42,12 +42,12 @@ const (
 )
 
 // mixtureBlock is a block of attention and experts.
-func mixtureBlock(c Config, b int) []Branch { return []Branch{c.attention(b), c.experts(b, "ffn")} }
+func mixtureBlock(c Config, b int) []Branch { return []Branch{c.attention(b), c.experts(b)} }
 
 // experts describes the branch with a block's experts, and with the shared one if there is one.
-func (c Config) experts(b int, name string) Branch {
+func (c Config) experts(b int) Branch {
 	br, n := c.newBranch(b, MLP), c.Experts.Count
-	br.Name, br.Kind = c.name(b, name), KindExperts
+	br.Kind = KindExperts
 	br.Tensors = []TensorSpec{{c.name(b, "ffn_gate_inp.weight"), []int{n, c.Hidden}}}
 	if c.FusedExperts {
 		c.addModule(&br, fusedGateUp, GateUp, n*2*c.ExpertFFN, c.Hidden).Count = n

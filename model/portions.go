@@ -55,7 +55,8 @@ func (c Config) Sorted(sub Sub) bool {
 	return c.SortedHeads
 }
 
-// Members lists the modules of a sub-block that can be narrowed, by its name.
+// Members lists the modules of a sub-block of the Llama family, by its name. [Config.Branch] has
+// those of any model.
 func Members(subBlock string) []string {
 	b, _ := BlockOf(subBlock)
 	naming := &ggml
@@ -77,42 +78,53 @@ type Part struct {
 
 // Part returns the part of a module that belongs to some portions of its sub-block, in the given order.
 func (c *Checkpoint) Part(module string, portions []int) (Part, error) {
-	if !c.config.Narrows() {
-		return Part{}, fault.Unsupported("heads and channels of architecture %s cannot be pruned individually", c.config.Arch)
+	br, _ := c.config.Branch(module)
+	at := slices.IndexFunc(br.Modules, func(m Module) bool { return m.Name == module })
+	if at < 0 || !c.config.CanNarrow(br) {
+		return Part{}, fault.Unsupported("the heads and channels of %s cannot be pruned individually", module)
 	}
-	w, err := Dense(c, module)
+	m := br.Modules[at]
+	index := c.config.indexOf(m, portions)
+	if m.Last() {
+		return Part{Cols: index}, nil
+	}
+	if !c.config.HasBias(m.Role) {
+		return Part{Rows: index}, nil
+	}
+	bias, err := c.Tensor(BiasOf(module))
 	if err != nil {
 		return Part{}, err
 	}
-	b, _ := BlockOf(module)
-	_, role := Split(module)
-	inner, cols := w.Shape()
-	if role.Last() {
-		inner = cols
+	return Part{Rows: index, Bias: pick(Decode(bias.Weights()).Data, index)}, nil
+}
+
+// indexOf returns the rows of a module, or the columns of a last one, that belong to some portions.
+func (c Config) indexOf(m Module, portions []int) (index []int) {
+	w, joined := c.Width(m.Block), []int{m.Rows}
+	switch {
+	case m.Last():
+		joined = []int{m.Cols}
+	case m.Role == QKV:
+		joined = []int{w.Heads * c.HeadDim, w.KVHeads * c.HeadDim, w.KVHeads * c.HeadDim}
+	case m.Role.Sub() == MLP: // The matrix may hold both gate and up.
+		joined = slices.Repeat([]int{w.FFN}, m.Rows/w.FFN)
 	}
-	each := inner / c.config.Portions(b, role.Sub())
-	index := make([]int, 0, each*len(portions))
-	for _, k := range portions {
-		for i := range each {
-			index = append(index, k*each+i)
+	first := 0
+	for _, n := range joined {
+		index = appendRuns(index, first, n/c.Portions(m.Block, m.Role.Sub()), portions)
+		first += n
+	}
+	return index
+}
+
+// appendRuns divides the numbers from first on into runs of a length, and appends some of the runs.
+func appendRuns(index []int, first, length int, runs []int) []int {
+	for _, run := range runs {
+		for i := range length {
+			index = append(index, first+run*length+i)
 		}
 	}
-	if role.Last() {
-		return Part{Cols: index}, nil
-	}
-	p := Part{Rows: index}
-	if c.config.HasBias(role) {
-		bias, err := c.Tensor(module + ".bias")
-		if err != nil {
-			return Part{}, err
-		}
-		all := make([]float32, inner)
-		bias.DecodeRows(0, 1, all)
-		for _, i := range index {
-			p.Bias = append(p.Bias, all[i])
-		}
-	}
-	return p, nil
+	return index
 }
 
 // Weights returns the part of a module's weights in the checkpoint.

@@ -55,8 +55,8 @@ func TestPortions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ck.Part("blk.0.attn_qkv", []int{0}); !errors.Is(err, ErrUnsupported) {
-		t.Errorf("heads of a matrix for queries, keys and values: %v", err)
+	if _, err := ck.Part("token_embd", []int{0}); !errors.Is(err, ErrUnsupported) {
+		t.Errorf("heads of the embedding: %v", err)
 	}
 }
 

@@ -86,7 +86,7 @@ func qwen35Block(c Config, b int) []Branch {
 		mixer = c.deltaNet(b)
 	}
 	if c.Experts.Count > 0 {
-		ffn = c.experts(b, "ffn")
+		ffn = c.experts(b)
 	}
 	ffn.Norm = c.name(b, "post_attention_norm")
 	return []Branch{mixer, ffn}

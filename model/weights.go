@@ -1,6 +1,8 @@
 package model
 
-import "fmt"
+import (
+	"fmt"
+)
 
 // Weights is the matrix of one linear module in its stored form: dense from a checkpoint, or a
 // level from a bank. A linear module computes y = W·x.
@@ -86,6 +88,9 @@ type colsAt struct {
 	Weights
 	index []int
 }
+
+// Uncut returns the whole matrix and the columns, so that a writer can copy quantized blocks.
+func (w colsAt) Uncut() (Weights, []int) { return w.Weights, w.index }
 
 func (w colsAt) Shape() (rows, cols int) {
 	rows, _ = w.Weights.Shape()

@@ -27,7 +27,7 @@ func (c Config) Width(block int) Width {
 func (c *Config) SetWidths(widths []Width) {
 	var most Width
 	for b, w := range widths {
-		if c.Has(b, Attention) {
+		if c.hasHeads(b) {
 			most.Heads, most.KVHeads = max(most.Heads, w.Heads), max(most.KVHeads, w.KVHeads)
 		}
 		if c.Has(b, MLP) {
@@ -43,7 +43,7 @@ func (c *Config) SetWidths(widths []Width) {
 	c.Widths = slices.Clone(widths)
 	for b := range c.Widths { // normalise absent sub-blocks, so equal models have equal configurations
 		w := &c.Widths[b]
-		if !c.Has(b, Attention) {
+		if !c.hasHeads(b) {
 			w.Heads, w.KVHeads = c.Heads, c.KVHeads
 		}
 		if !c.Has(b, MLP) {
@@ -53,6 +53,11 @@ func (c *Config) SetWidths(widths []Width) {
 	if !slices.ContainsFunc(c.Widths, func(w Width) bool { return w != Width{c.Heads, c.KVHeads, c.FFN} }) {
 		c.Widths = nil
 	}
+}
+
+// hasHeads reports whether a block has attention, and not a delta net or nothing in its place.
+func (c Config) hasHeads(b int) bool {
+	return c.Has(b, Attention) && (c.DeltaNet.Blocks == nil || !c.DeltaNet.Blocks[b])
 }
 
 // WidthDifference describes the first block that is narrower than others, for an error; "" if all are
@@ -93,8 +98,19 @@ func (c Config) checkWidths() error {
 	return nil
 }
 
-// Narrows reports whether the sub-blocks of the model can have fewer heads and channels.
-func (c Config) Narrows() bool { return !c.FusedQKV && !c.Ungated && !c.GGUFLayout() }
+// Narrows reports whether any sub-block of the model can have fewer heads or channels.
+func (c Config) Narrows() bool { return slices.ContainsFunc(c.Branches(), c.CanNarrow) }
+
+// CanNarrow reports whether a branch can lose KV heads or channels. That holds for an MLP, and for
+// attention that shares its keys and values with no other block.
+func (c Config) CanNarrow(br Branch) bool {
+	for b := c.Layers - c.SharedKVLayers; b < c.Layers && br.Sub == Attention; b++ {
+		if br.Block == b || br.Block == c.keysFrom(b) {
+			return false
+		}
+	}
+	return br.Kind == KindPlain
+}
 
 // Narrowed returns the configuration of the model with the widths of a candidate. Weights with
 // fewer rows or columns than the model's make an MLP with fewer channels, equally many in gate, up
@@ -104,11 +120,11 @@ func (c Config) Narrows() bool { return !c.FusedQKV && !c.Ungated && !c.GGUFLayo
 // Errors name the modules whose weights do not fit together. Modules of a dropped sub-block are not
 // checked for this.
 func (c Config) Narrowed(cand Variant) (Config, error) {
-	widths := make([]Width, c.Layers)
-	for b := range widths {
-		widths[b] = c.Width(b)
-	}
+	widths := perLayer(c.Layers, c.Width)
 	for _, br := range c.Branches() {
+		if err := c.checkDroppedModules(br, cand); err != nil {
+			return Config{}, err
+		}
 		if !slices.ContainsFunc(br.Modules, cand.resizes) {
 			continue
 		}
@@ -130,74 +146,101 @@ func (v Variant) resizes(m Module) bool {
 	return rows != m.Rows || cols != m.Cols
 }
 
-// narrow sets w to the width of one sub-block.
-func (c Config) narrow(w *Width, br Branch, cand Variant) error {
-	sub, step, what := br.Sub, 1, "channels"
-	if sub == Attention {
-		step, what = c.HeadDim, "heads"
-	}
-	unit := br.Name
-	_, dropped := cand[unit]
-	var of [2]struct { // q and o, or the MLP; k and v
-		module string
-		n      int
-	}
+// drops reports whether the variant drops a unit.
+func (v Variant) drops(unit string) bool {
+	level, ok := v[unit]
+	return ok && level.Weights == nil
+}
+
+// checkDroppedModules refuses a dropped module unless its branch is plain attention or an MLP, and
+// makes up a whole sub-block.
+func (c Config) checkDroppedModules(br Branch, cand Variant) error {
 	for _, m := range br.Modules {
-		rows, cols, bias := m.Rows, m.Cols, m.Rows
-		if l, ok := cand[m.Name]; ok {
-			if l.Bias != nil {
-				bias = len(l.Bias)
-			}
-			switch {
-			case l.Weights != nil:
-				rows, cols = l.Weights.Shape()
-			case !c.HasBias(m.Role) || m.Role.Last():
-				continue
-			default: // its output is the bias
-				rows = bias
-			}
-		}
-		n, most, rest := rows, m.Rows, cols == m.Cols
-		if m.Role.Last() {
-			n, most, rest = cols, m.Cols, rows == m.Rows
-		}
-		if m.Role == QKV && n < most { // its rows are heads of three kinds
-			rest = false
-		}
-		if !rest || n < 1 || n > most || n%step != 0 {
-			return fmt.Errorf("model: %s is %dx%d; the weights for it are %dx%d", m.Name, m.Rows, m.Cols, rows, cols)
-		}
-		if rows != bias && c.HasBias(m.Role) {
-			return fmt.Errorf("model: the weights for %s have %d rows and its bias %d", m.Name, rows, bias)
-		}
-		kind := 0
-		switch m.Role {
-		case QKV:
-			continue
-		case K, V:
-			kind = 1
-		}
-		switch first := of[kind]; {
-		case first.module == "":
-			of[kind].module, of[kind].n = m.Name, n/step
-		case first.n != n/step && !dropped:
-			return fmt.Errorf("model: %s has %d %s and %s %d: the modules of %s must have as many", first.module, first.n, what, m.Name, n/step, unit)
-		}
-	}
-	switch {
-	case dropped:
-	case sub == MLP && of[0].n > 0:
-		w.FFN = of[0].n
-	case sub == Attention:
-		if of[0].n > 0 {
-			w.Heads = of[0].n
-		}
-		if of[1].n > 0 {
-			w.KVHeads = of[1].n
-		}
-		if w.Heads%w.KVHeads != 0 {
-			return fmt.Errorf("model: %s has %d query heads, which are not a multiple of its %d key and value heads", unit, w.Heads, w.KVHeads)
+		if cand.drops(m.Name) && (!c.CanNarrow(br) || br.Sub == MLP && len(c.branchesOf(br.Block)) > len(Subs)) {
+			return fault.Job("%s cannot be dropped alone: drop %s, or keep it", m.Name, br.Name)
 		}
 	}
 	return nil
+}
+
+func wrongShape(m Module, w Weights) error {
+	rows, cols := w.Shape()
+	return fmt.Errorf("model: %s is %dx%d; the weights for it are %dx%d", m.Name, m.Rows, m.Cols, rows, cols)
+}
+
+// of returns the number that decides the size of a role's matrix, and what it counts.
+func (w *Width) of(role Role) (n *int, what string) {
+	switch {
+	case role.Sub() == MLP:
+		return &w.FFN, "channels"
+	case role == K || role == V:
+		return &w.KVHeads, "heads"
+	}
+	return &w.Heads, "heads"
+}
+
+// narrow sets w to the width of one branch.
+func (c Config) narrow(w *Width, br Branch, cand Variant) error {
+	narrower, setBy := *w, map[*int]string{}
+	for _, m := range br.Modules {
+		n, err := c.keptOf(br, m, cand)
+		if err != nil {
+			return err
+		}
+		number, what := narrower.of(m.Role)
+		switch first := setBy[number]; {
+		case n == 0 || cand.drops(br.Name) || !c.CanNarrow(br):
+		case first == "":
+			*number, setBy[number] = n, m.Name
+		case *number != n:
+			return fmt.Errorf("model: %s has %d %s and %s %d: the modules of %s must have as many",
+				first, *number, what, m.Name, n, br.Name)
+		}
+		if m.Role == QKV {
+			narrower.KVHeads = narrower.Heads * w.KVHeads / w.Heads
+		}
+	}
+	if br.Sub == Attention && narrower.Heads%narrower.KVHeads != 0 {
+		return fmt.Errorf("model: %s has %d query heads, which are not a multiple of its %d key and value heads",
+			br.Name, narrower.Heads, narrower.KVHeads)
+	}
+	*w = narrower
+	return nil
+}
+
+// keptOf returns how many heads or channels a module has in a candidate, or 0 if it does not say.
+func (c Config) keptOf(br Branch, m Module, cand Variant) (int, error) {
+	level, rows, cols, bias := cand[m.Name], m.Rows, m.Cols, m.Rows
+	if level.Bias != nil {
+		bias = len(level.Bias)
+	}
+	switch {
+	case level.Weights != nil:
+		rows, cols = level.Weights.Shape()
+	case !cand.drops(m.Name):
+	case !c.HasBias(m.Role) || m.Last():
+		return 0, nil
+	default: // Its output is the bias.
+		rows = bias
+	}
+	n, most, fits := rows, m.Rows, cols == m.Cols
+	if m.Last() {
+		n, most, fits = cols, m.Cols, rows == m.Rows
+	}
+	w := c.Width(m.Block)
+	all, _ := w.of(m.Role)
+	steps := *all
+	switch {
+	case !c.CanNarrow(br):
+		steps = 1
+	case m.Role == QKV:
+		steps = w.KVHeads
+	}
+	if !fits || n < 1 || n > most || n%(most/steps) != 0 {
+		return 0, wrongShape(m, &Matrix{Rows: rows, Cols: cols})
+	}
+	if rows != bias && c.HasBias(m.Role) {
+		return 0, fmt.Errorf("model: the weights for %s have %d rows and its bias %d", m.Name, rows, bias)
+	}
+	return *all * n / most, nil
 }

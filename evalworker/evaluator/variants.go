@@ -20,7 +20,7 @@ func (s *Slot) Variants(all []level.Assignment, b *bank.Bank) ([]model.Variant, 
 	named := make([]map[string]string, len(all)) // key by unit
 	for i, levels := range all {
 		named[i] = map[string]string{}
-		for unit, l := range levels.Expand() {
+		for unit, l := range levels.ExpandFor(s.Config()) {
 			key := unit + " " + l.String()
 			named[i][unit] = key
 			if _, ok := used[key]; ok {

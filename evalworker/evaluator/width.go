@@ -19,7 +19,7 @@ func (s *Slot) Part(module string, l level.Level) (Part, error) {
 		return Part{}, nil
 	}
 	br, ok := s.Config().Branch(module)
-	if !ok {
+	if !ok || !s.Config().CanNarrow(br) {
 		return Part{}, fault.Mark(fault.ErrCandidate, fmt.Errorf("%s is in no sub-block that %v could narrow", module, l))
 	}
 	importance, err := s.importanceIn(br)
@@ -55,7 +55,7 @@ func (s *Slot) importanceIn(br model.Branch) ([]float64, error) {
 	case s.Config().Sorted(br.Sub): // all the same: of equal ones the first are taken
 		x = make([]float64, n)
 	case br.Sub == model.MLP:
-		x, err = nas.Importance(of[0], of[1])
+		x, err = channelImportance(of[:len(of)-1], n)
 	default:
 		x, err = nas.HeadImportance(of[len(of)-1], n)
 	}
@@ -66,12 +66,23 @@ func (s *Slot) importanceIn(br model.Branch) ([]float64, error) {
 	return x, nil
 }
 
+// channelImportance is [nas.Importance] for an MLP of n channels with any matrices before its last:
+// gate and up, both in one, or up alone.
+func channelImportance(first []model.Weights, n int) ([]float64, error) {
+	rows, err := nas.Importance(first[0], first[len(first)-1])
+	importance := make([]float64, n)
+	for i, x := range rows {
+		importance[i%n] += x
+	}
+	return importance, err
+}
+
 // Sort adds the modules of a sub-block to a variant, with its channels or KV heads in the order of
 // their importance for the output, given the Gram matrix of the inputs of its last module. Inputs of
 // other modules add nothing.
 func (s *Slot) Sort(inputs Gram, sorted model.Variant) error {
 	br, ok := s.Config().Branch(inputs.Modules[0])
-	if !ok || br.Modules[len(br.Modules)-1].Name != inputs.Modules[0] {
+	if !ok || !s.Config().CanNarrow(br) || br.Modules[len(br.Modules)-1].Name != inputs.Modules[0] {
 		return nil
 	}
 	last, err := model.Dense(s.Checkpoint, inputs.Modules[0])

@@ -179,7 +179,7 @@ const leastBits = 4.5
 // of Hugging Face's packs these, so that it would have 16 bits per weight, where the levels were
 // chosen for a size. Simulated asks for such a folder on purpose.
 func checkForeign(x *writer.Subject, in writer.Input) error {
-	c, levels, foreign := x.Slot.Config(), x.Levels.Expand(), ""
+	c, levels, foreign := x.Slot.Config(), x.Levels.ExpandFor(x.Slot.Config()), ""
 	if in.Format != writer.FormatHuggingFace || in.Simulated || !c.LikeLlama() { // others have no compressed folders
 		return nil
 	}

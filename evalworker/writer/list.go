@@ -22,7 +22,7 @@ func Lists(format string) bool { return format == FormatRecipe || format == Form
 
 // list writes the levels of the candidate for another program.
 func (in Input) list(x *Subject) (Result, error) {
-	c, levels := x.Slot.Config(), x.Levels.Expand()
+	c, levels := x.Slot.Config(), x.Levels.ExpandFor(x.Slot.Config())
 	var data []byte
 	var err error
 	switch {

@@ -17,9 +17,10 @@ import (
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
-// WriteListed exports a model of which no more is known than the list of its matrices: see
-// [model.Config.Listed]. Those with a level are rounded, all else is copied. It returns why, the
-// error of loading the model, if that is no such file.
+// WriteListed exports a model without evaluating it, so that it need not fit into memory. Matrices
+// with a level are quantized, and all other tensors are copied and compared with the source's. That
+// is the only way to export a [model.Config.Listed] model without llama.cpp. For any other model it
+// returns why if the export needs more than that.
 func WriteListed(ctx context.Context, pool *evaluator.Pool, in Input, why error, report payload.Reporter) (out Result, err error) {
 	path, err := pool.Locate(ctx, in.Model, nil)
 	if err != nil {
@@ -31,10 +32,11 @@ func WriteListed(ctx context.Context, pool *evaluator.Pool, in Input, why error,
 	}
 	defer func() { err = errors.Join(err, ck.Close()) }()
 	c := ck.Config()
-	if !c.GGUFLayout() {
+	copies := in.Format == FormatGGUF && in.Bank == "" && in.Delta == "" && in.Text == "" && in.Dense == "" && !in.Simulated
+	if !c.GGUFLayout() || !copies && !c.Listed() { // Other layouts have no stored bytes to compare with.
 		return out, why
 	}
-	if in.Format != FormatGGUF || in.Bank != "" || in.Delta != "" || in.Text != "" || in.Dense != "" || in.Simulated {
+	if !copies {
 		return out, fault.Job("writer: architecture %s can only be exported as GGUF: use --format gguf "+
 			"with --config, and without --bank, --delta, --text, --dense or --simulated", c.Arch)
 	}
@@ -42,6 +44,11 @@ func WriteListed(ctx context.Context, pool *evaluator.Pool, in Input, why error,
 	if in.Config != "" {
 		if levels, err = evaluator.ReadNames(in.Config, c, nil); err != nil {
 			return out, err
+		}
+	}
+	for _, l := range levels {
+		if _, quantized := l.GGML(); !c.Listed() && (!quantized || l.Calibrated()) {
+			return out, why
 		}
 	}
 	return in.rewrite(ctx, ck, rewriting{

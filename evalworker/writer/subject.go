@@ -56,7 +56,7 @@ func (x *Subject) outline() (model.Variant, level.Assignment, error) {
 	for _, m := range x.Slot.Config().Matrices() {
 		shapes[m.Name] = m
 	}
-	config, cand, levels := x.Slot.Config(), model.Variant{}, x.Levels.Expand()
+	config, cand, levels := x.Slot.Config(), model.Variant{}, x.Levels.ExpandFor(x.Slot.Config())
 	for unit, l := range levels {
 		out := model.Replacement{Name: l.String(), Inputs: l.Inputs(nil)}
 		if l == level.Drop {
