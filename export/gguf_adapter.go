@@ -39,11 +39,10 @@ func GGUFAdapterBytes(ck *model.Checkpoint, cand model.Variant, factors []model.
 
 // planAdapter lays out the adapter of a model's file.
 func planAdapter(ck *model.Checkpoint, cand model.Variant, factors []model.Factors, o GGUFOptions) (*file, error) {
-	parts, err := layOut(ck, cand, o)
+	base, err := plan(ck, cand, o)
 	if err != nil {
 		return nil, err
 	}
-	base := join(parts)
 	alpha, err := alphaOf(factors)
 	if err != nil {
 		return nil, err
