@@ -3,9 +3,11 @@ package export
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/ordered"
 	"github.com/paretopress/paretopress/internal/packed"
+	"github.com/paretopress/paretopress/model"
 )
 
 // formatFourBit is the format of the levels nf4 and fp4, which belongs to another library.
@@ -13,7 +15,7 @@ const formatFourBit = "bitsandbytes"
 
 // fourBitScheme returns the scheme of nf4 or fp4, but for its dtype.
 func fourBitScheme(kind string) scheme {
-	return scheme{format: formatFourBit, bits: 4, symmetric: true, kind: kind}
+	return scheme{format: formatFourBit, bits: 4, group: packed.FourBitSpan, symmetric: true, kind: kind}
 }
 
 // library returns the name of the library that unpacks a scheme, as quant_method has it.
@@ -27,7 +29,7 @@ func (s scheme) library() string {
 // checkLibrary returns an error if a folder cannot hold the scheme of a module beside those before
 // it: it names one library, and for bitsandbytes one kind, which transformers 4 expects of all
 // modules.
-func (e *hfExport) checkLibrary(s scheme, m *hfModule) error {
+func (e *hfExport) checkLibrary(s scheme, m *hfTensor) error {
 	if len(e.schemes) == 0 {
 		return nil
 	}
@@ -37,9 +39,9 @@ func (e *hfExport) checkLibrary(s scheme, m *hfModule) error {
 		return fmt.Errorf("one checkpoint cannot hold %s (%s), which %s loads, and levels "+
 			"that %s loads, such as %s: use levels of only one of these "+
 			"libraries, besides dense and drop (or use --simulated to write 16-bit weights)",
-			m.level, m.unit, s.library(), first.library(), first)
+			m.level.Name, m.unit, s.library(), first.library(), first)
 	case first.kind != s.kind:
-		return fmt.Errorf("one checkpoint cannot hold %s (%s) and %s, since transformers 4 loads only one of them: use %[3]s there", m.level, m.unit, first)
+		return fmt.Errorf("one checkpoint cannot hold %s (%s) and %s, since transformers 4 loads only one of them: use %[3]s there", m.level.Name, m.unit, first)
 	}
 	return nil
 }
@@ -47,11 +49,14 @@ func (e *hfExport) checkLibrary(s scheme, m *hfModule) error {
 // fourBitConfig returns the quantization_config for bitsandbytes.
 func (e *hfExport) fourBitConfig() any {
 	var skip []string
-	for _, m := range e.modules() {
+	for _, m := range e.modules {
 		if m.scheme == uncompressed {
-			skip = append(skip, m.Name)
+			for _, s := range m.stored {
+				skip = append(skip, moduleName(s))
+			}
 		}
 	}
+	skip = append(skip, e.smallMatrices()...)
 	q := ordered.Object{}
 	q.Set("quant_method", formatFourBit)
 	q.Set("load_in_4bit", true)
@@ -66,34 +71,52 @@ func (e *hfExport) fourBitConfig() any {
 
 // fourBitState describes the weights of a module to bitsandbytes. Its length does not depend on the
 // offset of the scales, which is not negative, so that the size of a folder is known in advance.
-func fourBitState(s scheme, rows, cols int, offset float32) []byte {
-	return fmt.Appendf(nil, `{"quant_type": "%s", "blocksize": %d, "dtype": "%s", "shape": [%d, %d], "nested_blocksize": %d, "nested_dtype": "float32", "nested_offset": %.8e}`,
-		s.kind, packed.FourBitSpan, s.dtype, rows, cols, packed.FourBitScaled, offset)
+func fourBitState(t model.StoredTensor, s scheme, offset float32) []byte {
+	state := fmt.Appendf(nil, `{"quant_type": "%s", "blocksize": %d, "dtype": "%s", "shape": [%d, %d]`,
+		s.kind, packed.FourBitSpan, s.dtype, t.Shape[0], t.Shape[1])
+	if !reordered(t) {
+		state = fmt.Appendf(state, `, "nested_blocksize": %d, "nested_dtype": "float32", "nested_offset": %.8e`, packed.FourBitScaled, offset)
+	}
+	return append(state, '}')
 }
 
-// fourBitShapes returns the tensors of a rows x cols module, without their data.
-func fourBitShapes(name string, rows, cols int, s scheme) []array {
-	name += ".weight"
-	blocks := (rows*cols + packed.FourBitSpan - 1) / packed.FourBitSpan
-	return []array{
-		{name: name, dtype: "U8", shape: []int{(rows*cols + 1) / 2, 1}},
+// fourBitShapes returns the tensors of a matrix, without their data. Nested scales span many rows, so
+// a matrix that is stored in another order has its scales in float32.
+func fourBitShapes(t model.StoredTensor, s scheme) []array {
+	name, n := t.Name, t.Shape[0]*t.Shape[1]
+	blocks := (n + packed.FourBitSpan - 1) / packed.FourBitSpan
+	list := []array{
+		{name: name, dtype: "U8", shape: []int{(n + 1) / 2, 1}},
 		{name: name + ".absmax", dtype: "U8", shape: []int{blocks}},
 		{name: name + ".quant_map", dtype: "F32", shape: []int{16}},
 		{name: name + ".nested_absmax", dtype: "F32", shape: []int{(blocks + packed.FourBitScaled - 1) / packed.FourBitScaled}},
 		{name: name + ".nested_quant_map", dtype: "F32", shape: []int{256}},
-		{name: name + ".quant_state.bitsandbytes__" + s.kind, dtype: "U8", shape: []int{len(fourBitState(s, rows, cols, 0))}},
+		{name: name + ".quant_state.bitsandbytes__" + s.kind, dtype: "U8", shape: []int{len(fourBitState(t, s, 0))}},
 	}
+	if reordered(t) {
+		list[1].dtype = "F32"
+		return slices.Delete(list, 3, 5)
+	}
+	return list
 }
 
-// fourBitArrays returns the tensors of a module.
-func fourBitArrays(name string, w *packed.BitsAndBytes, s scheme) []array {
-	list := fourBitShapes(name, w.Rows, w.Cols, s)
-	for i, write := range []func(io.Writer) error{
-		writeBytes(w.Codes), writeBytes(w.Scales), writeFloats(w.Table[:]), writeBytes(w.Nested.Scales), writeFloats(w.Nested.Table[:]),
-		writeBytes(fourBitState(s, w.Rows, w.Cols, w.Nested.Offset)),
-	} {
-		list[i].write = write
+// fourBitArrays returns the tensors of a matrix, given the weights of its source.
+func fourBitArrays(t model.StoredTensor, w *packed.BitsAndBytes, s scheme) []array {
+	list := fourBitShapes(t, s)
+	list[0].write = writeLater(func() []byte { return gather(t, w.Codes, 2, 8) })
+	list[2].write = writeFloats(w.Table[:])
+	list[len(list)-1].write = writeBytes(fourBitState(t, s, w.Nested.Offset))
+	if !reordered(t) {
+		list[1].write, list[3].write, list[4].write = writeBytes(w.Scales), writeBytes(w.Nested.Scales), writeFloats(w.Nested.Table[:])
+		return list
 	}
+	list[1].write = writeLater(func() []byte {
+		scales := make([]float32, w.Blocks())
+		for i := range scales {
+			scales[i] = w.Scale(i)
+		}
+		return gather(t, packed.F32.AppendFloats(nil, scales), s.group, 32)
+	})
 	return list
 }
 

@@ -42,7 +42,7 @@ func TestFourBitIsWhatThePackagePacks(t *testing.T) {
 		}
 		s, ok := schemeOf(w, false)
 		s.dtype = "float32"
-		arrays := compressedArrays(unit, w, s)
+		arrays := compressedArrays(model.StoredTensor{Name: unit + ".weight", Shape: shape}, w, s)
 		if !ok || len(arrays) != 6 {
 			t.Fatalf("%s has scheme %v and %d tensors", kind, s, len(arrays))
 		}

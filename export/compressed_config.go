@@ -2,6 +2,8 @@ package export
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -53,7 +55,10 @@ func (e *hfExport) quantizationConfig() any {
 	for i, s := range e.schemes {
 		groups.Set(fmt.Sprintf("group_%d", i), s.entry(e.targets(s)))
 	}
-	ignore := e.targets(uncompressed)
+	ignore := append(e.targets(uncompressed), e.smallMatrices()...)
+	if e.out.MTPLayers > 0 {
+		ignore = append(ignore, `re:.*mtp\..*`)
+	}
 	if len(e.schemes) == 1 && len(ignore) == 0 {
 		groups = ordered.Object{}
 		groups.Set("group_0", e.schemes[0].entry([]string{"Linear"}))
@@ -81,52 +86,93 @@ func (s scheme) entry(targets []string) groupJSON {
 	return g
 }
 
-// targets returns regular expressions that match the modules of a scheme, with the layers numbered
-// as in the folder.
-func (e *hfExport) targets(s scheme) []string {
-	in := map[string]bool{}
-	for _, m := range e.modules() {
-		in[m.Name] = m.scheme == s
+// smallMatrices returns the checkpoint's names of the linear modules that have no levels, such as
+// routers.
+func (e *hfExport) smallMatrices() (names []string) {
+	for _, s := range e.stored {
+		small := s.Sources == nil || e.tensors[s.Sources[0]].Name == ""
+		if small && len(s.Shape) == 2 {
+			names = append(names, moduleName(s))
+		}
 	}
-	return moduleTargets(e.folder, func(module string) bool { return in[module] })
+	return names
+}
+
+// targets returns regular expressions that match the modules of a scheme, with the layers numbered
+// as in the checkpoint.
+func (e *hfExport) targets(s scheme) []string {
+	return moduleTargets(e.out, func(module string) bool { return e.tensor(module).scheme == s })
+}
+
+// storedModule splits the name of a stored matrix into its list of layers, the modules between the
+// layer and the matrix, and its own name.
+var storedModule = regexp.MustCompile(`(\w+)\.\d+\.(.*\.)?(\w+)\.weight$`)
+
+// modulePattern is a regular expression for a kind of module, in the parts of storedModule.
+type modulePattern struct{ list, parent, name string }
+
+// patternOf returns the pattern for a stored part of a module. It also matches the other names by
+// which versions of vLLM look the module up.
+func patternOf(c model.Config, m model.Module, stored string) modulePattern {
+	parts := storedModule.FindStringSubmatch(stored)
+	p := modulePattern{parts[1], regexp.QuoteMeta(parts[2]), parts[3]}
+	switch {
+	case m.Count > 1:
+		p.parent = `(\w+\.)?experts\.\d+\.`
+		if !strings.HasSuffix(p.name, "_proj") { // Mixtral
+			p.name += "|" + string(m.Role)
+		}
+	case m.Role == model.K && c.KeysAreValues && c.Window(m.Block) == 0:
+		p.name += "|v_proj"
+	case m.Role == "output_gate" && p.name == "gate_proj":
+		p.name += "|output_gate_proj"
+	}
+	return p
 }
 
 // moduleTargets returns regular expressions in the syntax of compressed-tensors that match the
 // linear modules of a model that are in a set, and no others. They are matched from the start of a
 // name.
 func moduleTargets(c model.Config, in func(module string) bool) []string {
-	var kinds []string              // names without their layer, in forward order: self_attn.q_proj
-	layers := map[string][]string{} // numbers of the layers whose module of a kind is in the set
-	for _, m := range whole(c).Modules() {
-		kind := m.Name[strings.LastIndexByte(m.Part, '.')+1:]
-		if _, ok := layers[kind]; !ok {
-			kinds, layers[kind] = append(kinds, kind), nil
-		}
-		if in(m.Name) {
-			layers[kind] = append(layers[kind], strconv.Itoa(m.Block))
+	stored := map[string][]string{}
+	for _, s := range c.CheckpointTensors(true) {
+		if !strings.Contains(s.Name, ".experts.") || strings.Contains(s.Name, ".experts.0.") {
+			stored[s.Sources[0]] = append(stored[s.Sources[0]], s.Name)
 		}
 	}
-	var parts []string            // sub-blocks and numbers of layers, each once, in order of first use
-	ends := map[string][]string{} // ends of the names that share a part
+	var kinds []modulePattern              // in forward order
+	layers := map[modulePattern][]string{} // whose module of a kind is in the set
+	for _, m := range c.BranchModules() {
+		for _, name := range stored[model.WeightOf(m.Name)] {
+			kind := patternOf(c, m, name)
+			if !slices.Contains(kinds, kind) {
+				kinds = append(kinds, kind)
+			}
+			if in(m.Name) {
+				layers[kind] = append(layers[kind], strconv.Itoa(m.Block))
+			}
+		}
+	}
+	kinds = slices.DeleteFunc(kinds, func(kind modulePattern) bool { return layers[kind] == nil })
+	return joinPatterns(kinds, layers, c.Layers)
+}
+
+// joinPatterns returns one regular expression for the kinds that share their parent and their layers.
+func joinPatterns(kinds []modulePattern, layers map[modulePattern][]string, total int) (targets []string) {
+	names := map[string][]string{}
 	for _, kind := range kinds {
-		numbers := layers[kind]
-		if len(numbers) == 0 {
-			continue
+		numbers := `\d+`
+		if len(layers[kind]) < total {
+			numbers = "(" + strings.Join(layers[kind], "|") + ")"
 		}
-		sub, end, _ := strings.Cut(kind, ".")
-		key := sub + ` \d+`
-		if len(numbers) < c.Layers {
-			key = sub + " (" + strings.Join(numbers, "|") + ")"
+		prefix := fmt.Sprintf(`re:.*\.%s\.%s\.%s`, kind.list, numbers, kind.parent)
+		if names[prefix] == nil {
+			targets = append(targets, prefix)
 		}
-		if len(ends[key]) == 0 {
-			parts = append(parts, key)
-		}
-		ends[key] = append(ends[key], end)
+		names[prefix] = append(names[prefix], kind.name)
 	}
-	var out []string
-	for _, key := range parts {
-		sub, numbers, _ := strings.Cut(key, " ")
-		out = append(out, fmt.Sprintf(`re:.*\.layers\.%s\.%s\.(%s)$`, numbers, sub, strings.Join(ends[key], "|")))
+	for i, prefix := range targets {
+		targets[i] += "(" + strings.Join(names[prefix], "|") + ")$"
 	}
-	return out
+	return targets
 }

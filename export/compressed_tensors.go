@@ -1,6 +1,7 @@
 package export
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -41,6 +42,9 @@ func (s scheme) String() string {
 	}
 	return packed.Layout{Bits: s.bits, Group: s.group, Symmetric: s.symmetric}.String()
 }
+
+// span returns how many neighbors in a row of cols weights share a scale.
+func (s scheme) span(cols int) int { return cmp.Or(s.group, cols) }
 
 // schemeOf returns the scheme of a level's weights. ok is false if neither library has one.
 func schemeOf(w model.Weights, activations bool) (s scheme, ok bool) {
@@ -106,46 +110,51 @@ func (e *hfExport) assignSchemes() error {
 	}
 	e.foldFactors()
 	other := map[string]int{} // levels without a scheme, with their numbers of matrices
-	unseen := false           // inputs are rounded, which the level does not do
-	for _, l := range e.layers {
-		for _, p := range l.parts {
-			for _, m := range p.modules {
-				if m.level == "" || m.levels == nil {
-					continue
-				}
-				s, ok := schemeOf(m.levels, e.options.Activations)
-				if _, merged := m.levels.(Merged); merged {
-					continue
-				}
-				if !ok {
-					other[m.level]++
-					continue
-				}
-				if err := e.checkLibrary(s, m); err != nil {
-					return err
-				}
-				if s.format == formatFourBit {
-					s.dtype = torchNames[e.options.Dtype]
-				}
-				unseen = unseen || s.activations && !m.activations
-				if m.activations {
-					if s, ok = s.withActivations(); !ok {
-						return fmt.Errorf("no runtime supports 8-bit activations with %s (%s of %s): use "+
-							"int8, fp8, a 4-bit -sym level, or an 8-bit -sym level without groups", s, m.level, m.unit)
-					}
-				}
-				if m.scheme = s; !slices.Contains(e.schemes, s) {
-					e.schemes = append(e.schemes, s)
-				}
-				if err := checkRuntime(e.options.Runtime, s, m.level, m.unit); err != nil {
-					return err
-				}
-			}
-			if err := e.checkFused(p); err != nil {
+	for _, m := range e.modules {
+		switch m.level.Weights.(type) {
+		case Merged, filled:
+			continue
+		}
+		s, ok := schemeOf(m.level.Weights, e.options.Activations)
+		switch {
+		case m.level.Name == "" || m.level.Name == "dense":
+		case !ok || e.staysDense(m.Module):
+			other[m.level.Name]++
+		default:
+			if err := e.setScheme(m, s); err != nil {
 				return err
 			}
 		}
 	}
+	e.noteSchemes(other)
+	return e.checkFused()
+}
+
+// setScheme gives a module the scheme of its weights, completed by that of its inputs.
+func (e *hfExport) setScheme(m *hfTensor, s scheme) error {
+	if err := e.checkLibrary(s, m); err != nil {
+		return err
+	}
+	if s.format == formatFourBit {
+		s.dtype = torchNames[e.options.Dtype]
+	}
+	if m.level.Inputs != nil {
+		var ok bool
+		if s, ok = s.withActivations(); !ok {
+			return fmt.Errorf("no runtime supports 8-bit activations with %s (%s of %s): use "+
+				"int8, fp8, a 4-bit -sym level, or an 8-bit -sym level without groups", s, m.level.Name, m.unit)
+		}
+	}
+	m.scheme = s
+	if !slices.Contains(e.schemes, s) {
+		e.schemes = append(e.schemes, s)
+	}
+	return e.checkScheme(m, s, m.level.Name)
+}
+
+// noteSchemes sets the format of the result and adds notes. other counts the matrices of each level
+// that are written in 16 bits.
+func (e *hfExport) noteSchemes(other map[string]int) {
 	if slices.ContainsFunc(e.schemes, func(s scheme) bool { return s.format == formatInt && s.bits == 4 }) {
 		e.note("4-bit weights with 8-bit activations take a byte each in the checkpoint, because vLLM reads them that way")
 	}
@@ -168,65 +177,19 @@ func (e *hfExport) assignSchemes() error {
 		e.note("transformers needs compressed-tensors 0.15 to 0.17 for groups with zero " +
 			"points; 0.18 to 0.20 expect them in a different shape from the one that they write")
 	}
-	if unseen {
+	if slices.ContainsFunc(e.modules, func(m *hfTensor) bool { return m.scheme.activations && m.level.Inputs == nil }) {
 		e.note("the runtime quantizes the activations of int8 and fp8 modules to 8 bits, which was not evaluated")
 	}
-	return nil
 }
 
-// checkRuntime returns an error if the runtime has no kernel for the scheme of a unit's level. For
-// vLLM these are the Marlin kernels.
-func checkRuntime(runtime string, s scheme, level, unit string) error {
-	if runtime == RuntimeVLLM && s.format == formatFourBit {
-		return fmt.Errorf("%s (%s) is written for transformers only (--runtime transformers)", level, unit)
-	}
-	if runtime != RuntimeVLLM || s.format != formatPacked {
-		return nil
-	}
-	if !slices.Contains([]int{0, 32, 64, 128}, s.group) {
-		return fmt.Errorf("vllm has no kernel for groups of %d columns (%s of %s): it takes g32, g64, g128 and gall", s.group, level, unit)
-	}
-	if s.bits == 8 && !s.symmetric {
-		return fmt.Errorf("vllm has no kernel for 8 bits with zero points (%s of %s): use its -sym form or int8", level, unit)
-	}
-	return nil
-}
-
-// checkFused returns an error if modules that vLLM fuses into one are stored in different ways.
-func (e *hfExport) checkFused(p *hfPart) error {
-	if e.options.Runtime != RuntimeVLLM {
-		return nil
-	}
-	name := func(s scheme) string {
-		if s == uncompressed {
-			return "dense"
-		}
-		if s.activations {
-			return s.String() + " with 8-bit activations"
-		}
-		return s.String()
-	}
-	together := p.byInput()[0]
-	first := together[0]
-	for _, m := range together[1:] {
-		if m.scheme != first.scheme {
-			return fmt.Errorf("vllm fuses %s and %s into one matrix, but they are stored as %s and %s: give them levels of the same form, or export for transformers",
-				first.unit, m.unit, name(first.scheme), name(m.scheme))
-		}
-	}
-	return nil
-}
-
-// compressedShapes returns the tensors of a rows x cols module in a scheme, without their data: the
-// codes, the scales and, if the scheme has them, the zeros and the shape.
-func compressedShapes(name string, rows, cols int, s scheme) []array {
+// compressedShapes returns the tensors of a matrix in a scheme, without their data: the codes, the
+// scales and, if the scheme has them, the zeros and the shape.
+func compressedShapes(t model.StoredTensor, s scheme) []array {
 	if s.format == formatFourBit {
-		return fourBitShapes(name, rows, cols, s)
+		return fourBitShapes(t, s)
 	}
-	groups := 1
-	if s.group > 0 {
-		groups = cols / s.group
-	}
+	name, rows, cols := moduleName(t), t.Shape[0], t.Shape[1]
+	groups := cols / s.span(cols)
 	scale := array{name: name + ".weight_scale", dtype: "F16", shape: []int{rows, groups}}
 	switch s.format {
 	case formatFloat:
@@ -243,102 +206,65 @@ func compressedShapes(name string, rows, cols int, s scheme) []array {
 	return append(list, array{name: name + ".weight_shape", dtype: "I64", shape: []int{2}})
 }
 
-// compressedArrays returns the tensors of a module in a scheme.
-func compressedArrays(name string, w model.Weights, s scheme) []array {
+// compressedArrays returns the tensors of a matrix in a scheme, given the weights of its source.
+func compressedArrays(t model.StoredTensor, w model.Weights, s scheme) []array {
 	if four, ok := w.(*packed.BitsAndBytes); ok {
-		return fourBitArrays(name, four, s)
+		return fourBitArrays(t, four, s)
 	}
-	rows, cols := w.Shape()
-	list := compressedShapes(name, rows, cols, s)
-	stored, ok := w.(packed.Matrix)
-	if !ok { // Planned weights have no data
+	list := compressedShapes(t, s)
+	source, ok := w.(packed.Matrix)
+	if !ok { // Planned weights have no data.
 		return list
 	}
-	parts := map[string]packed.Part{}
-	for _, p := range stored.Parts() {
-		parts[p.Name] = p
+	parts := map[string][]byte{}
+	for _, p := range source.Parts() {
+		parts[p.Name] = p.Data
 	}
-	codes := parts["codes"].Data
-	groups := list[1].shape[1]
-	list[1].write = writeBytes(parts["scales"].Data)
-	switch s.format {
-	case formatFloat:
-		list[0].write = writeBytes(codes)
-		return list
-	case formatInt:
-		list[0].write = signedBytes(codes)
-		if s.bits == 4 {
-			list[0].write = func(w io.Writer) error { return signedBytes(wholeBytes(codes, rows, cols))(w) }
-		}
-		return list
-	}
-	list[0].write = paddedRows(codes, rows, 4*list[0].shape[1])
+	rows, cols := t.Shape[0], t.Shape[1]
+	span := s.span(cols)
+	list[0].write = writeLater(func() []byte { return s.encode(gather(t, parts["codes"], 8/s.bits, 8), rows, cols) })
+	list[1].write = writeLater(func() []byte { return gather(t, parts["scales"], span, 16) })
 	if !s.symmetric {
-		list[2].write = func(w io.Writer) error {
-			_, err := w.Write(packColumns(parts["zeros"].Data, rows, groups, s.bits))
-			return err
-		}
+		list[2].write = writeLater(func() []byte { return packColumns(gather(t, parts["zeros"], span, s.bits), rows, cols/span, s.bits) })
 	}
-	shape := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, uint64(rows)), uint64(cols))
-	list[len(list)-1].write = writeBytes(shape)
+	if s.format == formatPacked {
+		shape := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, uint64(rows)), uint64(cols))
+		list[len(list)-1].write = writeBytes(shape)
+	}
 	return list
 }
 
 // writeBytes returns a function that writes data.
-func writeBytes(data []byte) func(io.Writer) error {
+func writeBytes(data []byte) func(io.Writer) error { return writeLater(func() []byte { return data }) }
+
+// writeLater returns a function that computes data and writes it, so that only one tensor is in
+// memory at a time.
+func writeLater(data func() []byte) func(io.Writer) error {
 	return func(w io.Writer) error {
-		_, err := w.Write(data)
+		_, err := w.Write(data())
 		return err
 	}
 }
 
-// paddedRows returns a function that writes rows of packed codes, each padded with zeros to the
-// given number of bytes. A code is the integer plus 2^(bits-1), least significant bits first, both
-// in packed.Grouped and in compressed-tensors.
-func paddedRows(data []byte, rows, bytes int) func(io.Writer) error {
-	stride := len(data) / rows
-	if stride == bytes {
-		return writeBytes(data)
+// encode returns the codes of a matrix as the scheme stores them. A packed code is the integer plus
+// 2^(bits-1), least significant bits first, both in packed.Grouped and in compressed-tensors, which
+// pads each row to whole 32-bit words. formatInt has a byte in two's complement for each integer.
+func (s scheme) encode(codes []byte, rows, cols int) (out []byte) {
+	stride := len(codes) / rows
+	if s.format == formatFloat || s.format == formatPacked && stride%4 == 0 {
+		return codes
 	}
-	return func(w io.Writer) error {
-		row := make([]byte, bytes)
-		for i := range rows {
-			copy(row, data[i*stride:(i+1)*stride])
-			if _, err := w.Write(row); err != nil {
-				return err
-			}
+	for row := range slices.Chunk(codes, stride) {
+		if s.format == formatPacked {
+			out = append(append(out, row...), make([]byte, 4-stride%4)...)
+			continue
 		}
-		return nil
-	}
-}
-
-// wholeBytes returns codes of 4 bits, whose rows begin at a byte, as codes of 8 bits of the same
-// integers.
-func wholeBytes(data []byte, rows, cols int) []byte {
-	out := make([]byte, 0, rows*cols)
-	for row := range slices.Chunk(data, len(data)/rows) {
 		for j := range cols {
-			out = append(out, row[j/2]>>(j%2*4)&15+128-8)
+			code := row[j*s.bits/8] >> (j * s.bits % 8) & (1<<s.bits - 1)
+			out = append(out, code-1<<(s.bits-1))
 		}
 	}
 	return out
-}
-
-// signedBytes returns a function that writes codes of 8 bits in two's complement.
-func signedBytes(data []byte) func(io.Writer) error {
-	return func(w io.Writer) error {
-		buf := make([]byte, 0, chunk)
-		for part := range slices.Chunk(data, chunk) {
-			buf = buf[:0]
-			for _, c := range part {
-				buf = append(buf, c^0x80)
-			}
-			if _, err := w.Write(buf); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
 }
 
 // packColumns packs zeros of b = 4 or 8 bits, stored by row and then by group, along the columns:

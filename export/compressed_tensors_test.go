@@ -10,6 +10,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/internal/safetensors"
+	"github.com/paretopress/paretopress/model"
 )
 
 // goldenTensors reads the tensors that a script of bench/peers wrote: golden_compressed_tensors.py
@@ -74,7 +75,7 @@ func TestCompressedIsWhatThePackagePacks(t *testing.T) {
 			t.Errorf("%s has no scheme", unit)
 			continue
 		}
-		arrays := compressedArrays(unit, w, s)
+		arrays := compressedArrays(model.StoredTensor{Name: unit + ".weight", Shape: codes.Shape}, w, s)
 		for _, a := range arrays {
 			want, ok := golden[a.name]
 			var got bytes.Buffer

@@ -13,6 +13,7 @@ import (
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/machine"
+	"github.com/paretopress/paretopress/internal/ordered"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -91,7 +92,7 @@ type HFResult struct {
 // HFModule is a module of a folder that was written.
 type HFModule struct {
 	Unit  string // name in the source; empty: its sub-block is dropped
-	Name  string // in the folder
+	Name  string // in the checkpoint, with a * for the numbers of experts; of several parts, the first
 	Level string // empty: as in the checkpoint
 	Type  string // BF16, F16, F32, or a scheme of compressed-tensors: 4b-g64, fp8
 	Bytes int64
@@ -105,7 +106,8 @@ type HFModule struct {
 //
 // Layers that are dropped entirely are left out and the others renumbered. If only one sub-block of
 // a layer is dropped, its output projection is written as zeros, which is exact but saves no space.
-// Levels of the embedding and the head are written dense.
+// Levels of the embedding and the head are written dense. Of a multimodal model only the text model
+// is written.
 //
 // Before anything is written, it returns an error that suggests a remedy if dir exists, the disk is
 // too small, widths differ between layers, or o.Runtime cannot load the candidate. The folder is
@@ -119,6 +121,7 @@ func HuggingFace(dir string, ck *model.Checkpoint, cand model.Variant, o HFOptio
 	if err != nil {
 		return HFResult{}, fmt.Errorf("export: %w", err)
 	}
+	e.listModules()
 	return e.write(dir, "pt", files, e.arrays())
 }
 
@@ -178,24 +181,28 @@ func (e *hfExport) write(dir, format string, files map[string][]byte, arrays []a
 // hfExport is an export in progress.
 type hfExport struct {
 	ck      *model.Checkpoint
-	config  model.Config
-	cand    model.Variant
+	config  model.Config // of the source
 	options HFOptions
-	folder  model.Config // of the model in the folder
-	layers  []hfLayer    // without dropped ones, in order
-	untied  bool         // the head is no longer the embedding
-	schemes []scheme     // of compressed modules
 	result  HFResult
+
+	reduced  model.Reduced
+	out      model.Config         // of the checkpoint, in which every layer has all its sub-blocks
+	tensors  map[string]*hfTensor // by their names in out
+	units    map[string]*hfTensor // the matrices among them, by their names in the source
+	modules  []*hfTensor          // the linear modules among them, in forward order
+	stored   []model.StoredTensor
+	schemes  []scheme       // of compressed modules
+	settings ordered.Object // config.json
 }
 
-// newHFExport checks the options and lays out the layers.
+// newHFExport checks the options and plans the export, without reading any weights.
 func newHFExport(ck *model.Checkpoint, cand model.Variant, o HFOptions) (*hfExport, error) {
 	o.Format = cmp.Or(o.Format, FormatDense)
 	o.Runtime = cmp.Or(o.Runtime, RuntimeTransformers)
 	o.ShardBytes = cmp.Or(o.ShardBytes, defaultShard)
 	switch {
-	case ck.Config().GGUFLayout():
-		return nil, fmt.Errorf("%s can only be exported as GGUF or for MLX: use --format gguf or mlx", ck.Config().Family())
+	case ck.Config().Listed():
+		return nil, fmt.Errorf("%s can only be exported as GGUF: use --format gguf", ck.Config().Family())
 	case o.Format != FormatDense && o.Format != FormatCompressed:
 		return nil, fmt.Errorf("unknown format %q, want %s or %s", o.Format, FormatDense, FormatCompressed)
 	case o.Runtime != RuntimeTransformers && o.Runtime != RuntimeVLLM:
@@ -210,7 +217,7 @@ func newHFExport(ck *model.Checkpoint, cand model.Variant, o HFOptions) (*hfExpo
 			return nil, fmt.Errorf("%q cannot be the name of an additional file", name)
 		}
 	}
-	e := &hfExport{ck: ck, config: ck.Config(), cand: cand, options: o}
+	e := &hfExport{ck: ck, config: ck.Config(), options: o}
 	if e.options.Dtype == "" {
 		e.options.Dtype = sourceDtype(ck)
 	}
@@ -222,13 +229,13 @@ func newHFExport(ck *model.Checkpoint, cand model.Variant, o HFOptions) (*hfExpo
 	if err := e.planCache(); err != nil {
 		return nil, err
 	}
-	if !e.config.LikeLlama() {
-		return e, e.planWhole()
-	}
-	if err := e.plan(); err != nil {
+	if err := e.plan(cand); err != nil {
 		return nil, err
 	}
-	return e, e.assignSchemes()
+	if err := e.assignSchemes(); err != nil {
+		return nil, err
+	}
+	return e, e.planConfig()
 }
 
 // sourceDtype returns the 16-bit type that most weights of a checkpoint have.
@@ -247,7 +254,7 @@ func sourceDtype(ck *model.Checkpoint) string {
 
 // measure lists the files of the folder and their sizes.
 func (e *hfExport) measure(dir string) error {
-	e.result.Files, e.result.Bytes, e.result.Layers = nil, 0, len(e.layers)
+	e.result.Files, e.result.Bytes = nil, 0
 	return fs.WalkDir(hidden.FS(os.DirFS(dir)), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err

@@ -1,8 +1,11 @@
 package export
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"path"
+	"strings"
 
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
@@ -19,8 +22,6 @@ func (e *hfExport) planCache() error {
 		return nil
 	case e.options.Runtime != RuntimeVLLM:
 		return errors.New("only vllm supports an fp8 KV cache (--runtime vllm)")
-	case !e.config.LikeLlama():
-		return fmt.Errorf("checkpoints of architecture %s cannot store the scales of an fp8 KV cache", e.config.Arch)
 	case len(c) != e.config.Layers:
 		return fmt.Errorf("a KV cache of %d layers for a model of %d", len(c), e.config.Layers)
 	}
@@ -34,8 +35,14 @@ func (e *hfExport) cacheArrays() (list []array) {
 	if e.options.Cache == nil {
 		return nil
 	}
-	for _, l := range e.layers {
-		of, peaks := e.folder.SubBlock(l.to, model.Attention), e.options.Cache[l.from]
+	for _, br := range e.out.Branches() {
+		if br.Sub != model.Attention || br.Kind != model.KindPlain {
+			continue
+		}
+		block, _ := model.BlockOf(cmp.Or(br.KeysFrom, br.Name))
+		peaks := e.options.Cache[e.reduced.Blocks[block]]
+		first := moduleName(e.tensor(br.Modules[0].Name).stored[0])
+		of := strings.TrimSuffix(first, path.Ext(first))
 		scale := func(name string, peaks []float32) array {
 			return array{name: of + name, dtype: "F32", shape: []int{1}, write: writeFloats([]float32{packed.ScaleE4M3(peaks)})}
 		}
@@ -45,10 +52,10 @@ func (e *hfExport) cacheArrays() (list []array) {
 }
 
 // hfCacheBytes returns the size of the scales of a cache in FP8 in model.safetensors.
-func hfCacheBytes(c model.Config) int64 {
-	e := hfExport{config: c, folder: c, options: HFOptions{Cache: make([]model.CachePeaks, c.Layers)}}
-	for i := range c.Layers {
-		e.layers = append(e.layers, hfLayer{from: i, to: i})
+func hfCacheBytes(ck *model.Checkpoint) (int64, error) {
+	e, err := newHFExport(ck, nil, HFOptions{Runtime: RuntimeVLLM, Cache: make([]model.CachePeaks, ck.Config().Layers)})
+	if err != nil {
+		return 0, err
 	}
-	return storedBytes(e.cacheArrays()...)
+	return storedBytes(e.cacheArrays()...), nil
 }

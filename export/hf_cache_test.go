@@ -94,7 +94,7 @@ func TestCacheInFP8(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got.FileBytes() != with || r.Layers == len(peaks) && with-without != hfCacheBytes(ck.Config()) {
+		if got.FileBytes() != with || r.Layers == len(peaks) && with-without != cacheScaleBytes(t, ck) {
 			t.Errorf("%s: %d bytes, %d are planned, and %d without a cache", name, got.FileBytes(), with, without)
 		}
 	}
@@ -122,7 +122,7 @@ func TestVLLMMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	h = h.With(1000)
-	for name, want := range map[string]int64{"f16": 2 * 2 * 6 * 64 * (112 + 16), "fp8": 2*6*64*(112+16) + hfCacheBytes(ck.Config())} {
+	for name, want := range map[string]int64{"f16": 2 * 2 * 6 * 64 * (112 + 16), "fp8": 2*6*64*(112+16) + cacheScaleBytes(t, ck)} {
 		kind, err := quant.ParseCacheType(name)
 		if err != nil {
 			t.Fatal(err)
@@ -131,4 +131,13 @@ func TestVLLMMemory(t *testing.T) {
 			t.Errorf("%s: %+v, want a cache of %d bytes: %v", name, m, want, err)
 		}
 	}
+}
+
+func cacheScaleBytes(t *testing.T, ck *model.Checkpoint) int64 {
+	t.Helper()
+	n, err := hfCacheBytes(ck)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
 }

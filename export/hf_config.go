@@ -24,30 +24,19 @@ var companions = []string{
 var torchNames = map[string]string{"BF16": "bfloat16", "F16": "float16", "F32": "float32"}
 
 // files returns all files of the folder except the weights.
-func (e *hfExport) files() (map[string][]byte, error) {
-	files := map[string][]byte{}
-	config, err := e.ck.ReadFile("config.json")
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		config, err = e.fromGGUF(files)
-	case err == nil:
+func (e *hfExport) files() (files map[string][]byte, err error) {
+	files = map[string][]byte{}
+	if e.ck.GGUFPath() != "" {
+		err = e.ggufTokenizer(&e.settings, files)
+	} else {
 		err = e.copyCompanions(files)
 	}
 	if err != nil {
 		return nil, err
 	}
-	o, err := ordered.Parse(config)
-	if err != nil {
-		return nil, fmt.Errorf("config.json: %w", err)
-	}
-	if err := e.editConfig(&o); err != nil {
-		return nil, fmt.Errorf("config.json: %w", err)
-	}
-	if files["config.json"], err = o.File(); err != nil {
-		return nil, err
-	}
 	maps.Copy(files, e.options.Files)
-	return files, nil
+	files["config.json"], err = e.settings.File()
+	return files, err
 }
 
 // copyCompanions reads the companions of the source.
@@ -73,77 +62,58 @@ func (e *hfExport) setDtype(o *ordered.Object) {
 	o.Set(dtype, torchNames[e.options.Dtype])
 }
 
-// editConfig adapts a config.json to the candidate.
-func (e *hfExport) editConfig(o *ordered.Object) error {
-	e.setDtype(o)
-	o.Remove("quantization_config")
-	o.Remove("quantization")       // MLX's
-	o.Remove("compression_config") // the old name of quantization_config
+// planConfig adapts the source's config.json to the candidate, or makes one for a GGUF file.
+func (e *hfExport) planConfig() error {
+	var o ordered.Object
+	data, err := e.ck.ReadFile("config.json")
+	if err == nil {
+		o, err = ordered.Parse(data)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	e.setDtype(&o)
+	for _, key := range []string{"quantization_config", "quantization", "compression_config"} {
+		o.Remove(key)
+	}
 	if q := e.quantizationConfig(); q != nil {
 		o.Set("quantization_config", q)
 	}
-	if e.untied || !e.config.TieEmbeddings && string(o.Get("tie_word_embeddings")) == "true" { // the source has a head of its own all the same
+	if !e.out.TieEmbeddings && (e.config.TieEmbeddings || o.Get("tie_word_embeddings") != nil) {
 		o.Set("tie_word_embeddings", false)
 	}
 	if e.options.Sorted {
+		e.out.SortedMLPs, e.out.SortedHeads = true, true
 		o.Set("sorted_mlps", true)
 		o.Set("sorted_heads", true)
 	}
-	e.folder.SetWidthsJSON(o, e.config)
-	if len(e.layers) == e.config.Layers {
-		return nil
-	}
-	o.Set("num_hidden_layers", len(e.layers))
-	return e.shortenLists(o)
-}
-
-// shortenLists removes dropped layers from every list that has an entry for each layer, and from
-// the number of initial layers without a sliding window.
-func (e *hfExport) shortenLists(o *ordered.Object) error {
-	for _, m := range slices.Clone(*o) {
-		if m.Key == "max_window_layers" {
-			var first int
-			if json.Unmarshal(m.Value, &first) == nil {
-				kept := 0
-				for _, l := range e.layers {
-					if l.from < first {
-						kept++
-					}
-				}
-				o.Set(m.Key, kept)
-			}
-			continue
-		}
-		var list []json.RawMessage
-		if len(m.Value) == 0 || m.Value[0] != '[' || json.Unmarshal(m.Value, &list) != nil {
-			continue
-		}
-		perLayer := strings.Contains(m.Key, "layer") || strings.Contains(m.Key, "window") || m.Key == "block_configs"
-		switch {
-		case perLayer && len(list) != e.config.Layers:
-			return fmt.Errorf("%s has %d entries for %d layers, so the entries of the dropped layers cannot be removed", m.Key, len(list), e.config.Layers)
-		case perLayer:
-			short := make([]json.RawMessage, len(e.layers))
-			for i, l := range e.layers {
-				short[i] = list[l.from]
-			}
-			o.Set(m.Key, short)
-		case len(list) == e.config.Layers && len(list) > 3:
-			e.note("config.json: %s has as many entries as the model had layers; it was left unchanged", m.Key)
-		}
+	e.out.SetWidthsJSON(&o, e.config)
+	keepLayers(&o, e.config.Layers-e.config.MTPLayers, e.reduced.Blocks[:e.result.Layers])
+	if e.settings, err = e.out.CheckpointJSON(o, e.options.Runtime == RuntimeVLLM); err != nil {
+		return fmt.Errorf("config.json cannot describe this model: %w; try --format gguf", err)
 	}
 	return nil
 }
 
-// fromGGUF returns the config.json of a model that was read from a GGUF file, and adds its
-// tokenizer to files.
-func (e *hfExport) fromGGUF(files map[string][]byte) ([]byte, error) {
-	o, err := e.config.JSON()
-	if err != nil {
-		return nil, err
+// keepLayers removes the dropped layers from the counts and lists of a config.json. transformers
+// checks the length of such lists even in a family that does not use them.
+func keepLayers(o *ordered.Object, layers int, kept []int) {
+	if len(kept) == layers {
+		return
 	}
-	if err := e.ggufTokenizer(&o, files); err != nil {
-		return nil, err
+	for _, m := range slices.Clone(*o) {
+		var count int
+		if (m.Key == "num_hidden_layers" || m.Key == "max_window_layers") && json.Unmarshal(m.Value, &count) == nil {
+			count, _ = slices.BinarySearch(kept, count)
+			o.Set(m.Key, count)
+		}
+		var list, short []json.RawMessage
+		perLayer := strings.Contains(m.Key, "layer") || strings.Contains(m.Key, "window") || m.Key == "block_configs"
+		if perLayer && json.Unmarshal(m.Value, &list) == nil && len(list) == layers {
+			for _, block := range kept {
+				short = append(short, list[block])
+			}
+			o.Set(m.Key, short)
+		}
 	}
-	return o.File()
 }

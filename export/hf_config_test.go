@@ -1,13 +1,13 @@
 package export
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/paretopress/paretopress/engine"
 	"github.com/paretopress/paretopress/internal/modeltest"
@@ -15,86 +15,29 @@ import (
 	"github.com/paretopress/paretopress/model"
 )
 
-// edited returns a config.json of a model with the given number of layers after all layers but keep
-// are dropped, and the notes about it.
-func edited(t *testing.T, config string, layers int, keep ...int) (string, []string, error) {
-	t.Helper()
-	e := &hfExport{config: model.Config{Layers: layers, FFN: 5}, folder: model.Config{FFN: 5}, options: HFOptions{Dtype: "BF16"}}
-	for to, from := range keep {
-		e.layers = append(e.layers, hfLayer{from: from, to: to})
-	}
-	o, err := ordered.Parse([]byte(config))
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = e.editConfig(&o)
-	data, _ := o.File()
-	return string(data), e.result.Notes, err
-}
-
 // TestConfigKeeps checks that members, even unknown ones, keep their order and their form.
 func TestConfigKeeps(t *testing.T) {
-	const config = `{
-  "zebra": {"b": 1.50, "a": [1e-05, null]},
-  "num_hidden_layers": 3,
-  "model_type": "llama",
-  "rms_norm_eps": 1e-05,
-  "torch_dtype": "float32",
-  "quantization_config": {"quant_method": "compressed-tensors"},
-  "eos_token_id": [1, 2, 3],
-  "name": "\u00e9<>"
-}`
-	got, notes, err := edited(t, config, 3, 0, 1, 2)
-	const want = `{
-  "zebra": {
-    "b": 1.50,
-    "a": [
-      1e-05,
-      null
-    ]
-  },
-  "num_hidden_layers": 3,
-  "model_type": "llama",
-  "rms_norm_eps": 1e-05,
-  "torch_dtype": "bfloat16",
-  "eos_token_id": [
-    1,
-    2,
-    3
-  ],
-  "name": "\u00e9<>"
-}
-`
-	if err != nil || got != want || len(notes) != 0 {
-		t.Errorf("got %s, %q, %v", got, notes, err)
-	}
+	const config = `{"zebra":{"b":1.50,"a":[1e-05,null]},"num_hidden_layers":1,"model_type":"llama","torch_dtype":"bfloat16",` +
+		`"hidden_size":8,"num_attention_heads":2,"intermediate_size":12,"vocab_size":16,"name":"\u00e9<>"}`
+	o, err := ordered.Parse([]byte(config))
+	require.NoError(t, err)
+	c, err := model.ParseConfig([]byte(config))
+	require.NoError(t, err)
+	_, written := write(t, tiny(t, c, o), nil, HFOptions{})
+	got, err := written.ReadFile("config.json")
+	require.NoError(t, err)
+	require.Equal(t, config, squeeze(got))
 }
 
 func TestConfigShortens(t *testing.T) {
-	const config = `{"dtype":"bfloat16","num_hidden_layers":5,"layer_types":["a","b","c","d","e"],"max_window_layers":3,"no_rope_layers":[1,1,0,1,1],
-		"sliding_window":[1,2,3,4,5],"eos_token_id":[7,8],"odd":[1,2,3,4,5]}`
-	got, notes, err := edited(t, config, 5, 1, 3, 4)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var c map[string]any
-	if err := json.Unmarshal([]byte(got), &c); err != nil {
-		t.Fatal(err)
-	}
-	for key, want := range map[string]string{
-		"num_hidden_layers": "3", "layer_types": "[b d e]", "max_window_layers": "1", "no_rope_layers": "[1 1 1]", "sliding_window": "[2 4 5]",
-		"eos_token_id": "[7 8]", "odd": "[1 2 3 4 5]", "dtype": "bfloat16",
-	} {
-		if s := fmt.Sprint(c[key]); s != want {
-			t.Errorf("%s is %s, want %s", key, s, want)
-		}
-	}
-	if _, ok := c["torch_dtype"]; ok || len(notes) != 1 || !strings.Contains(notes[0], "odd") {
-		t.Errorf("%s, notes %q", got, notes)
-	}
-	if _, _, err := edited(t, `{"layer_types":["a"]}`, 5, 0); err == nil || !strings.Contains(err.Error(), "layer_types") {
-		t.Errorf("a list of another length: %v", err)
-	}
+	o, err := ordered.Parse([]byte(`{"num_hidden_layers":5,"layer_types":["a","b","c","d","e"],"max_window_layers":3,
+		"sliding_window":[1,2,3,4,5],"mlp_only_layers":[],"odd":[1,2,3,4,5]}`))
+	require.NoError(t, err)
+	keepLayers(&o, 5, []int{1, 3, 4})
+	got, err := o.File()
+	require.NoError(t, err)
+	require.JSONEq(t, `{"num_hidden_layers":3,"layer_types":["b","d","e"],"max_window_layers":1,
+		"sliding_window":[2,4,5],"mlp_only_layers":[],"odd":[1,2,3,4,5]}`, string(got))
 }
 
 // tiny writes a model of random weights with a given config.json and opens it.

@@ -16,43 +16,47 @@ import (
 // factors, and these must be powers of 2, which change no weight of the norm but for its exponent.
 // Factors of 1 need no norm.
 func (e *hfExport) foldFactors() {
-	for _, l := range e.layers {
-		for _, p := range l.parts {
-			for input, together := range p.byInput() {
-				factors := sharedFactors(together)
-				scales := slices.ContainsFunc(factors, func(f float32) bool { return f != 1 })
-				if factors == nil || input > 0 && scales { // only the first input is a norm
-					continue
-				}
-				for _, m := range together {
-					m.levels = m.levels.(*packed.Scaled).Unscaled()
-				}
-				if input == 0 {
-					p.norm = factors
-				}
+	readers := map[string][]*hfTensor{}
+	for _, m := range e.modules {
+		readers[m.Input] = append(readers[m.Input], m)
+	}
+	for _, br := range e.out.Branches() {
+		for i, first := range br.Modules {
+			factors := sharedFactors(readers[first.Name])
+			scales := slices.ContainsFunc(factors, func(f float32) bool { return f != 1 })
+			if factors == nil || scales && (i > 0 || !e.absorbsFactors(br)) { // Only the first input comes from a norm.
+				continue
+			}
+			for _, m := range readers[first.Name] {
+				m.level.Weights = m.level.Weights.(*packed.Scaled).Unscaled()
+			}
+			if scales {
+				e.tensor(br.Norm).multiply(factors)
 			}
 		}
 	}
 }
 
-// byInput groups the modules of a sub-block by what they read, in forward order. Runtimes such as vLLM
-// merge each group into one matrix.
-func (p *hfPart) byInput() [][]*hfModule {
-	var groups [][]*hfModule
-	for i, m := range p.modules {
-		if i == 0 || m.Input != p.modules[i-1].Input {
-			groups = append(groups, nil)
-		}
-		groups[len(groups)-1] = append(groups[len(groups)-1], m)
+// multiply multiplies each element of a vector by its factor.
+func (t *hfTensor) multiply(factors []float32) {
+	vector := model.Decode(t.level.Weights)
+	for j, f := range factors {
+		vector.Data[j] *= f
 	}
-	return groups
+	t.level.Weights = vector
+}
+
+// absorbsFactors reports whether the norm before a branch can absorb factors exactly. It cannot if a
+// router reads it too, if it has a bias, or if it is stored as its difference from 1.
+func (e *hfExport) absorbsFactors(br model.Branch) bool {
+	return br.Kind == model.KindPlain && !e.out.LayerNorm && e.tensor(br.Norm).stored[0].Value == nil
 }
 
 // sharedFactors returns the factors that all of some modules have, if they are powers of 2; else nil.
-func sharedFactors(modules []*hfModule) []float32 {
+func sharedFactors(modules []*hfTensor) []float32 {
 	var stored []byte
 	for _, m := range modules {
-		s, ok := m.levels.(*packed.Scaled)
+		s, ok := m.level.Weights.(*packed.Scaled)
 		if !ok || stored != nil && !bytes.Equal(s.Factors(), stored) {
 			return nil
 		}
@@ -66,20 +70,4 @@ func sharedFactors(modules []*hfModule) []float32 {
 		}
 	}
 	return factors
-}
-
-// norm returns a norm of the folder; that before a sub-block takes over factors. p is the sub-block that
-// it belongs to, nil for the last norm.
-func (e *hfExport) norm(want model.TensorSpec, p *hfPart) array {
-	from := model.InBlock(want.Name, func(to int) int { return e.layers[to].from })
-	t, err := e.ck.Tensor(from)
-	if p == nil || p.norm == nil || err != nil || from != p.Norm+".weight" {
-		return e.copyTensor(from, want.Name, want.Shape, p != nil && p.dropped)
-	}
-	return e.dense(want.Name, want.Shape, func(first, n int, dst []float32) {
-		t.DecodeRows(first, n, dst)
-		for j, f := range p.norm {
-			dst[j] *= f
-		}
-	})
 }

@@ -2,8 +2,10 @@ package export
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/packed"
+	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -11,28 +13,32 @@ import (
 // the linear modules. (If the weights are split into several files, each file but the first adds 40
 // bytes.)
 type HFSizes struct {
-	Fixed   int64 // of everything but the linear modules
-	dtype   string
-	runtime string
+	Fixed int64 // of everything but [HFSizes.Modules]
+	of    *hfExport
 }
 
 // HFBytes returns the sizes of a model's weights as [HuggingFace] writes them with FormatCompressed
-// and the given Dtype and Runtime.
+// and the given Dtype and Runtime. It fails if the runtime cannot load the model quantized.
 func HFBytes(ck *model.Checkpoint, o HFOptions) (HFSizes, error) {
 	o.Format = FormatCompressed
-	if c := ck.Config(); !c.LikeLlama() {
-		return HFSizes{}, fmt.Errorf("export: Hugging Face checkpoints of architecture %s can only have "+
-			"weights of 16 bits or more: write a GGUF file, which stores quantized weights", c.Arch)
-	}
 	e, err := newHFExport(ck, nil, o)
 	if err != nil {
 		return HFSizes{}, fmt.Errorf("export: %w", err)
 	}
-	s := HFSizes{Fixed: fileBytes(e.arrays()), dtype: e.options.Dtype, runtime: e.options.Runtime}
-	for _, m := range ck.Config().Modules() {
+	s := HFSizes{Fixed: fileBytes(e.arrays()), of: e}
+	for _, m := range s.Modules() {
+		if err := e.checkQuantizable(e.units[m.Name]); err != nil {
+			return HFSizes{}, fmt.Errorf("export: %w: use --deployable vllm or gguf", err)
+		}
 		s.Fixed -= s.Dense(m)
 	}
 	return s, nil
+}
+
+// Modules lists the linear modules that the runtime loads quantized, in forward order. The other
+// methods take one of these.
+func (s HFSizes) Modules() []model.Module {
+	return slices.DeleteFunc(s.of.config.BranchModules(), s.of.staysDense)
 }
 
 // Planned stands for weights that do not exist yet in a candidate for [HFPlan].
@@ -71,9 +77,31 @@ func HFPlan(ck *model.Checkpoint, cand model.Variant, o HFOptions) (int64, error
 	return total, nil
 }
 
+// Level returns the size of a module at a level, or an error if the runtime does not load it.
+func (s HFSizes) Level(m model.Module, l level.Level) (int64, error) {
+	layout, integers := l.Integers()
+	absorbs := func(br model.Branch) bool { return br.Name == s.of.units[m.Name].Part && s.of.absorbsFactors(br) }
+	switch {
+	case l.Dense():
+		return s.Dense(m), nil
+	case l.FP8():
+		return s.checked(m, floatScheme(l.RoundsInputs()))
+	case l.FourBit() != "":
+		return s.FourBit(m, l.FourBit())
+	case !integers:
+		return 0, fmt.Errorf("export: compressed-tensors has no form for %v", l)
+	case l.Method().Name == "smooth" && !slices.ContainsFunc(s.of.out.Branches(), absorbs):
+		return 0, fmt.Errorf("export: the norm before %s cannot absorb the scales of %v: use int8", m.Part, l)
+	}
+	return s.Integers(m, layout, l.RoundsInputs())
+}
+
 // Dense returns the size of a module that is not compressed.
-func (s HFSizes) Dense(m model.Module) int64 {
-	return storedBytes(array{name: m.Name + ".weight", dtype: s.dtype, shape: []int{m.Rows, m.Cols}})
+func (s HFSizes) Dense(m model.Module) (n int64) {
+	for _, t := range s.of.units[m.Name].stored {
+		n += storedBytes(s.of.arraysOf(t)...)
+	}
+	return n
 }
 
 // Integers returns the size of a module in groups of integers, whose inputs are rounded to 8 bits or
@@ -81,7 +109,7 @@ func (s HFSizes) Dense(m model.Module) int64 {
 // it.
 func (s HFSizes) Integers(m model.Module, l packed.Layout, activations bool) (int64, error) {
 	scheme, ok := integerScheme(l, m.Cols, false)
-	if !ok {
+	if !ok || m.Count > 1 && l.Group > m.Cols { // All matrices of an expert must have the same groups.
 		return 0, fmt.Errorf("export: compressed-tensors has no scheme for %v of %s, which has %d columns: it takes 4 and 8 bits in groups that divide a row", l, m.Name, m.Cols)
 	}
 	if activations {
@@ -89,10 +117,7 @@ func (s HFSizes) Integers(m model.Module, l packed.Layout, activations bool) (in
 			return 0, fmt.Errorf("export: no runtime supports 8-bit activations with %v of %s", l, m.Name)
 		}
 	}
-	if err := checkRuntime(s.runtime, scheme, l.String(), m.Name); err != nil {
-		return 0, fmt.Errorf("export: %w", err)
-	}
-	return s.compressed(m, scheme), nil
+	return s.checked(m, scheme)
 }
 
 // FP8 returns the size of a module of 8-bit floats.
@@ -104,26 +129,20 @@ func (s HFSizes) FP8(m model.Module) int64 {
 // error if the runtime does not load it.
 func (s HFSizes) FourBit(m model.Module, kind string) (int64, error) {
 	scheme := fourBitScheme(kind)
-	scheme.dtype = torchNames[s.dtype]
-	if err := checkRuntime(s.runtime, scheme, kind, m.Name); err != nil {
+	scheme.dtype = torchNames[s.of.options.Dtype]
+	return s.checked(m, scheme)
+}
+
+func (s HFSizes) checked(m model.Module, c scheme) (int64, error) {
+	if err := s.of.checkScheme(s.of.units[m.Name], c, c.String()); err != nil {
 		return 0, fmt.Errorf("export: %w", err)
 	}
-	return s.compressed(m, scheme), nil
+	return s.compressed(m, c), nil
 }
 
-func (s HFSizes) compressed(m model.Module, c scheme) int64 {
-	return storedBytes(compressedShapes(m.Name, m.Rows, m.Cols, c)...)
-}
-
-// FusedName returns the runtime's name of the matrix into which it fuses a module with others,
-// whose levels must then have the same scheme. If the runtime does not fuse the module, it is the
-// module's own name.
-func FusedName(runtime string, m model.Module) string {
-	switch {
-	case runtime != RuntimeVLLM || m.Last():
-		return m.Name
-	case m.Role.Sub() == model.MLP:
-		return m.Part + ".gate_up_proj"
+func (s HFSizes) compressed(m model.Module, c scheme) (n int64) {
+	for _, t := range s.of.units[m.Name].stored {
+		n += storedBytes(compressedShapes(t, c)...)
 	}
-	return m.Part + ".qkv_proj"
+	return n
 }

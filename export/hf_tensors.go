@@ -10,62 +10,63 @@ import (
 
 	"github.com/paretopress/paretopress/internal/float16"
 	"github.com/paretopress/paretopress/internal/packed"
+	"github.com/paretopress/paretopress/model"
 )
 
 // chunk is the number of weights to decode at a time.
 const chunk = 1 << 18
 
-// arrays lists the tensors of the folder in forward order.
-func (e *hfExport) arrays() []array {
-	if !e.config.LikeLlama() {
-		return e.wholeArrays()
-	}
-	c := e.folder
-	parts, modules := map[string]*hfPart{}, map[string]*hfModule{} // by their names in the folder
-	for _, m := range e.modules() {
-		modules[m.Name] = m
-	}
-	for i, br := range c.Branches() {
-		l := e.layers[br.Block]
-		p := l.parts[i%len(l.parts)]
-		parts[br.Norm], parts[br.QNorm], parts[br.KNorm] = p, p, p
-		for _, m := range br.Modules {
-			parts[m.Name] = p
-		}
-	}
-	var list []array
-	for _, t := range c.Tensors() {
-		name, bias := strings.CutSuffix(t.Name, ".bias")
-		name = strings.TrimSuffix(name, ".weight")
-		m, p := modules[name], parts[name]
-		switch {
-		case name == c.EmbeddingUnit() || name == c.OwnHeadUnit():
-			list = append(list, e.unit(name, t.Shape))
-			e.addModule(HFModule{Unit: name, Name: name, Level: e.cand[name].Name, Type: e.options.Dtype}, list[len(list)-1])
-		case m != nil && bias:
-			list = append(list, e.bias(m, p.dropped))
-		case m != nil:
-			list = append(list, e.stored(m, p.dropped)...)
-		default:
-			list = append(list, e.norm(t, p))
-		}
+// arrays lists the tensors of the checkpoint in forward order.
+func (e *hfExport) arrays() (list []array) {
+	for _, s := range e.stored {
+		list = append(list, e.arraysOf(s)...)
 	}
 	return append(list, e.cacheArrays()...)
 }
 
-// stored returns the tensors of a linear module except its bias, and adds it to the result.
-func (e *hfExport) stored(m *hfModule, dropped bool) []array {
-	arrays := e.module(m)
-	about := HFModule{Unit: m.unit, Name: m.Name, Level: m.level, Type: e.options.Dtype, Activations: m.scheme.activations}
-	if m.scheme != uncompressed {
-		about.Type = m.scheme.String()
+// arraysOf returns a stored tensor, or the parts that replace it if it is quantized.
+func (e *hfExport) arraysOf(s model.StoredTensor) []array {
+	if s.Sources == nil {
+		return []array{e.dense(s.Name, s.Shape, filled{shape: s.Shape}.DecodeRows)}
 	}
-	if dropped {
-		about.Unit = ""
+	var sources []model.Weights
+	for _, name := range s.Sources {
+		t := e.tensors[name]
+		if t.scheme != uncompressed {
+			return compressedArrays(s, t.level.Weights, t.scheme)
+		}
+		sources = append(sources, t.level.Weights)
 	}
-	e.addModule(about, arrays...)
-	return arrays
+	w := s.Weights(sources...)
+	switch {
+	case s.Transposed:
+		return []array{e.dense(s.Name, []int{s.Shape[1], s.Shape[0]}, transposed(w))}
+	case s.F32:
+		return []array{{name: s.Name, dtype: "F32", shape: s.Shape, write: writeFloats(model.Decode(w).Data)}}
+	}
+	return []array{e.dense(s.Name, s.Shape, w.DecodeRows)}
 }
+
+// listModules describes the matrices of the checkpoint in the result.
+func (e *hfExport) listModules() {
+	for _, m := range e.out.Matrices() {
+		t := e.tensor(m.Name)
+		name := strings.Replace(moduleName(t.stored[0]), ".experts.0.", ".experts.*.", 1)
+		about := HFModule{Unit: t.unit, Name: name, Level: t.level.Name, Type: e.options.Dtype, Activations: t.scheme.activations}
+		if t.scheme != uncompressed {
+			about.Type = t.scheme.String()
+		}
+		for _, s := range t.stored {
+			for _, a := range e.arraysOf(s) {
+				about.Bytes += a.bytes() / int64(len(s.Sources))
+			}
+		}
+		e.addModule(about)
+	}
+}
+
+// moduleName returns the name of the module whose weights a stored tensor holds.
+func moduleName(s model.StoredTensor) string { return strings.TrimSuffix(s.Name, ".weight") }
 
 // addModule adds a module to the modules of the result, with the size of its tensors.
 func (e *hfExport) addModule(m HFModule, arrays ...array) {
@@ -75,64 +76,52 @@ func (e *hfExport) addModule(m HFModule, arrays ...array) {
 	e.result.Modules = append(e.result.Modules, m)
 }
 
-// unit returns the tensor of the embedding or the head.
-func (e *hfExport) unit(unit string, shape []int) array {
-	if level, ok := e.cand[unit]; ok {
-		return e.dense(unit+".weight", shape, level.Weights.DecodeRows)
-	}
-	return e.copyTensor(unit+".weight", unit+".weight", shape, false)
+// filled is a tensor whose elements all have the same value.
+type filled struct {
+	shape []int
+	value float32
 }
 
-// bias returns the bias of a linear module: zeros if its sub-block is dropped.
-func (e *hfExport) bias(m *hfModule, dropped bool) array {
-	name, shape := m.Name+".bias", []int{m.Rows}
-	switch own := e.cand[m.unit].Bias; {
-	case dropped:
-		return e.zeros(name, shape)
-	case own != nil:
-		return e.dense(name, shape, func(_, _ int, dst []float32) { copy(dst, own) })
+func (f filled) Shape() (rows, cols int) { return asMatrix(f.shape) }
+
+func (f filled) DecodeRows(_, n int, dst []float32) {
+	_, cols := f.Shape()
+	for i := range n * cols {
+		dst[i] = f.value
 	}
-	return e.copyTensor(m.unit+".bias", name, shape, false)
 }
 
-// module returns the tensors of a linear module except its bias.
-func (e *hfExport) module(m *hfModule) []array {
-	shape := []int{m.Rows, m.Cols}
-	switch {
-	case m.levels == nil:
-		return []array{e.zeros(m.Name+".weight", shape)}
-	case m.scheme != uncompressed:
-		return compressedArrays(m.Name, m.levels, m.scheme)
-	case m.level != "":
-		return []array{e.dense(m.Name+".weight", shape, m.levels.DecodeRows)}
+// asMatrix returns the number of rows of a tensor, over all its outer dimensions, and their length.
+func asMatrix(shape []int) (rows, cols int) {
+	rows, cols = 1, 1
+	for _, n := range shape {
+		rows, cols = rows*cols, n
 	}
-	return []array{e.copyTensor(m.unit+".weight", m.Name+".weight", shape, false)}
+	return rows, cols
 }
 
-// copyTensor returns a tensor of the checkpoint under a new name. If the checkpoint lacks it and
-// absent is true, the tensor is zeros.
-func (e *hfExport) copyTensor(from, to string, shape []int, absent bool) array {
-	t, err := e.ck.Tensor(from)
-	switch {
-	case err != nil && absent:
-		return e.zeros(to, shape)
-	case err != nil: // cannot happen: Open checks that all tensors exist
-		return array{name: to, dtype: e.options.Dtype, shape: shape, write: func(io.Writer) error { return err }}
+// transposed returns a decoder of the columns of a matrix. It holds the whole matrix in memory from
+// the first column to the last.
+func transposed(w model.Weights) func(first, n int, dst []float32) {
+	var m *model.Matrix
+	return func(first, n int, dst []float32) {
+		if m == nil {
+			m = model.Decode(w)
+		}
+		for j := range n {
+			for i := range m.Rows {
+				dst[j*m.Rows+i] = m.Data[i*m.Cols+first+j]
+			}
+		}
+		if first+n == m.Cols {
+			m = nil
+		}
 	}
-	return e.dense(to, shape, t.DecodeRows)
-}
-
-// zeros returns a tensor of zeros.
-func (e *hfExport) zeros(name string, shape []int) array {
-	return e.dense(name, shape, func(_, n int, dst []float32) { clear(dst[:n*shape[len(shape)-1]]) })
 }
 
 // dense returns a tensor in the type options.Dtype.
 func (e *hfExport) dense(name string, shape []int, decode func(first, n int, dst []float32)) array {
-	rows, cols := 1, shape[len(shape)-1]
-	if len(shape) == 2 {
-		rows = shape[0]
-	}
+	rows, cols := asMatrix(shape)
 	return array{name: name, dtype: e.options.Dtype, shape: shape, write: func(w io.Writer) error {
 		step := min(max(chunk/cols, 1), rows)
 		values, raw := make([]float32, step*cols), make([]byte, 0, 4*step*cols)

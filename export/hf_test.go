@@ -478,7 +478,7 @@ func TestHuggingFaceRefuses(t *testing.T) {
 		"type":        {nil, HFOptions{Dtype: "F8"}, []string{`"F8"`}},
 		"file":        {nil, HFOptions{Files: map[string][]byte{"../x": nil}}, []string{`"../x"`}},
 		"config file": {nil, HFOptions{Files: map[string][]byte{"config.json": nil}}, []string{`"config.json"`}},
-		"nothing":     {all(-1), HFOptions{}, []string{"every layer"}},
+		"nothing":     {all(-1), HFOptions{}, []string{"every block"}},
 		"unit":        {map[string]string{"model.layers.6.mlp": "drop"}, HFOptions{}, []string{"model.layers.6.mlp"}},
 		"fused qkv":   {map[string]string{"self_attn.q_proj*": "rtn-4b-g32-sym", "self_attn.k_proj*": "rtn-4b-g32", "self_attn.v_proj*": "rtn-4b-g32-sym"}, compressed, []string{"model.layers.0.self_attn.q_proj", "model.layers.0.self_attn.k_proj", "4b-g32-sym"}},
 		"fused up":    {map[string]string{"model.layers.5.mlp.up_proj": "rtn-4b-g32"}, compressed, []string{"model.layers.5.mlp.gate_proj", "model.layers.5.mlp.up_proj", "dense"}},

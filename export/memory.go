@@ -122,7 +122,11 @@ func MemoryOf(ck *model.Checkpoint) (Holding, error) {
 // without the buffers, which vLLM measures when it starts.
 func VLLMMemoryOf(ck *model.Checkpoint) (Holding, error) {
 	h, err := MemoryOf(ck)
-	h.paged, h.scales = true, hfCacheBytes(ck.Config())
+	if err != nil {
+		return h, err
+	}
+	h.paged = true
+	h.scales, err = hfCacheBytes(ck)
 	return h, err
 }
 

@@ -176,6 +176,13 @@ func (q mlxQuantization) json() []byte {
 	return data
 }
 
+// compressed reports whether weights take less than 16 bits each.
+func compressed(w model.Weights) bool {
+	stored, ok := w.(interface{ Bytes() int64 })
+	rows, cols := w.Shape()
+	return ok && stored.Bytes() < 2*int64(rows)*int64(cols)
+}
+
 func sameShape(w model.Weights, m model.Module) bool {
 	rows, cols := w.Shape()
 	return rows == m.Rows && cols == m.Cols
@@ -268,21 +275,12 @@ func indexIn(order []int, i int) int {
 }
 
 // files returns all files of the folder except the weights.
-func (e mlxExport) files(quantization ordered.Object) (files map[string][]byte, err error) {
-	files, o := map[string][]byte{}, slices.Clone(e.Settings)
-	if e.ck.GGUFPath() != "" {
-		err = e.ggufTokenizer(&o, files)
-	} else {
-		err = e.copyCompanions(files)
-	}
-	if err != nil {
-		return nil, err
-	}
-	e.setDtype(&o)
+func (e mlxExport) files(quantization ordered.Object) (map[string][]byte, error) {
+	e.settings = slices.Clone(e.Settings)
+	e.setDtype(&e.settings)
 	if quantization != nil {
-		o.Set("quantization", quantization)
-		o.Set("quantization_config", quantization) // by which the hub knows a quantized model
+		e.settings.Set("quantization", quantization)
+		e.settings.Set("quantization_config", quantization) // by which the hub knows a quantized model
 	}
-	files["config.json"], err = o.File()
-	return files, err
+	return e.hfExport.files()
 }

@@ -46,6 +46,9 @@ const gptqOptions = "      block_size: 128\n      dampening_frac: 0.01\n"
 //
 // https://github.com/vllm-project/llm-compressor
 func Recipe(c model.Config, assigned level.Assignment) ([]byte, error) {
+	if c.Listed() {
+		return nil, fmt.Errorf("export: %s can only be exported as GGUF: use --format gguf", c.Family())
+	}
 	cols := map[string]int{}
 	for _, m := range c.Modules() {
 		cols[m.Name] = m.Cols
@@ -58,7 +61,7 @@ func Recipe(c model.Config, assigned level.Assignment) ([]byte, error) {
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("export: level %s of %s: %w", name, unit, err)
-		case unit == model.Embedding || unit == model.Head:
+		case cols[unit] == 0:
 			return nil, fmt.Errorf("export: level %s of %s: a recipe can only have linear modules of layers", name, unit)
 		case l.weights.Group != nil && cols[unit]%*l.weights.Group != 0:
 			return nil, fmt.Errorf("export: level %s of %s: groups of %d do not divide its %d columns, as llm-compressor requires", name, unit, *l.weights.Group, cols[unit])

@@ -3,6 +3,8 @@ package model
 import (
 	"encoding/json"
 	"math"
+	"path"
+	"strings"
 
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/packed"
@@ -34,7 +36,8 @@ func (c *Checkpoint) CachePeaks() []CachePeaks { return c.cache }
 func (c *Checkpoint) takeCache() error {
 	c.cache = make([]CachePeaks, c.config.Layers)
 	for i := range c.cache {
-		of := SubBlock(i, Attention)
+		output := c.config.FolderTensor(ggml.of(i, ggmlRoles[O])).Name
+		of := strings.TrimSuffix(output, path.Ext(output))
 		for end, to := range map[string]*[]float32{".k": &c.cache[i].Keys, ".v": &c.cache[i].Values, ".q": nil} {
 			name, scale := of+end+"_scale", []float32{1}
 			if t, ok := c.tensors[name]; ok {

@@ -33,7 +33,14 @@ func (i *inputsJSON) format() string {
 // linear module, each token with a scale of its own; "" if it does not. Scales that are stored with
 // the model are ignored.
 func (c *Checkpoint) RoundedInputs(module string) string {
-	return c.inputs[strings.TrimSuffix(c.config.FolderTensor(WeightOf(module)).Name, weightSuffix)]
+	rows, _ := c.config.rowsOf(WeightOf(module))
+	for _, r := range rows {
+		name := strings.Replace(r.checkpoint, "*", "0", 1)
+		if format, ok := c.inputs[strings.TrimSuffix(name, weightSuffix)]; ok {
+			return format
+		}
+	}
+	return ""
 }
 
 // findInputs finds the formats of the inputs of compressed modules, if any are rounded. Groups name

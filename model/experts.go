@@ -2,6 +2,7 @@ package model
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -88,4 +89,36 @@ func (e Experts) Entries(t gguf.Tensor) (block int, ok bool, err error) {
 // that has a mixture.
 func (c Config) ExpertOutputs() []Module {
 	return slices.DeleteFunc(c.Matrices(), func(m Module) bool { return m.Count != c.Experts.Count || !lastOfExperts.MatchString(m.Tensor) })
+}
+
+// WithExperts returns a view of the model with only some experts, for an export as a Hugging Face
+// checkpoint. keep lists them for each block, and every list must have the same length. The view has
+// no [Checkpoint.Parts], and is valid until c is closed.
+func (c *Checkpoint) WithExperts(keep map[int][]int) (*Checkpoint, error) {
+	n := len(keep[0])
+	if c.config.Listed() || n < 2 {
+		return nil, fault.Job("a checkpoint needs a supported model family and at least 2 experts: use --format gguf")
+	}
+	view := c.view()
+	view.config.Experts.Count = n
+	view.config, view.tensors, view.parts = view.config.withPlainTable(), maps.Clone(c.tensors), nil
+	for _, spec := range view.config.Tensors() {
+		t := c.tensors[spec.Name]
+		if elements(spec.Shape) == elements(t.Shape) {
+			continue
+		}
+		block, _ := BlockOf(spec.Name)
+		experts := keep[block]
+		if len(experts) != n || slices.Min(experts) < 0 || slices.Max(experts) >= c.config.Experts.Count {
+			return nil, fmt.Errorf("model: layer %d keeps the experts %v, want %d of %d", block, experts, n, c.config.Experts.Count)
+		}
+		if len(spec.Shape) == 1 {
+			view.tensors[spec.Name] = vectorOf(pick(Decode(t.Weights()).Data, experts))
+			continue
+		}
+		kept, rows := assemble(spec.Shape, t), t.Rows()/c.config.Experts.Count
+		kept.row = func(r int) int { return experts[r/rows]*rows + r%rows }
+		view.tensors[spec.Name] = kept.tensor()
+	}
+	return view, nil
 }

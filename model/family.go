@@ -48,6 +48,12 @@ type family struct {
 	transposedExperts bool
 	// yarnMultiplier is set if llama.cpp reads rope.scaling.yarn_log_multiplier for the family.
 	yarnMultiplier bool
+
+	// If transformers has no class for the text model alone, an exported checkpoint belongs to
+	// textFamily, which computes the same, or else has a container around the text model.
+	textFamily *family
+	container  *container
+	endsInFull bool // transformers gives the last layer full attention, whatever config.json says.
 }
 
 // naming says what a family calls its units. Stored runs contain these names, so a family can never

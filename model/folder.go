@@ -129,6 +129,12 @@ func (c *Checkpoint) readTensors(settings []byte) error {
 		return err
 	}
 	c.config = p.Config
+	if p.has(exactKey) {
+		for name, t := range c.tensors {
+			t.exact = t.compressed != nil
+			c.tensors[name] = t
+		}
+	}
 	c.decideHead()
 	if err := c.convert(); err != nil {
 		return err

@@ -146,6 +146,6 @@ func (c *Checkpoint) describeGGUF(tensors []Tensor) error {
 	for _, t := range tensors {
 		g.Tensors = append(g.Tensors, gguf.Tensor{Name: t.Name, Shape: t.Shape, Type: t.storedAs(), Data: t.data})
 	}
-	c.parts, c.inputs = []*gguf.File{g}, nil
+	c.parts = []*gguf.File{g}
 	return c.config.setTable(g)
 }

@@ -17,7 +17,7 @@ import (
 // https://huggingface.co/docs/transformers/model_doc/gemma4
 var gemma4 = family{
 	types:   []string{"gemma4", "gemma4_text", "gemma4_unified", "gemma4_unified_text"},
-	classes: []string{"Gemma4ForCausalLM", "Gemma4UnifiedForCausalLM"}, gguf: "gemma4", layerWidths: true,
+	classes: []string{"Gemma4ForCausalLM", "Gemma4UnifiedForCausalLM"}, gguf: "gemma4", layerWidths: true, endsInFull: true,
 	defaults: Config{
 		KVHeads: 4, HeadDim: 256, MaxPositions: 131072, NormEps: 1e-6, RopeTheta: 1e6, SlidingWindow: 512, PerLayerDim: 256,
 		TieEmbeddings: true, QKNorm: true, ValueNorm: true, NormAfter: true, LayerScale: true, Activation: GELU, AttentionScale: 1,

@@ -101,7 +101,7 @@ func (t Tensor) needsFloat32() bool {
 	case affine, mlxGroups, *gptqMatrix, modelOptFP4:
 		return true
 	}
-	return false
+	return t.exact
 }
 
 // affine is a matrix, or a stack of them, in MLX's affine mode with 16-bit scales.

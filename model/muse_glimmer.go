@@ -17,7 +17,7 @@ var museGlimmer = family{
 		KVHeads: 2, HeadDim: 128, MaxPositions: 131072, NormEps: 1e-5, RopeTheta: 1e4, SlidingWindow: 2048,
 		PairedHeads: true, EmbeddingNorm: true, SeparateGate: true, NormAfter: true, NormAfterEps: glimmerAfterEps,
 	},
-	params: glimmerParams, block: denseBlock,
+	params: glimmerParams, block: denseBlock, container: &glimmerContainer,
 	tensors: slices.Concat(baseTensors[:3], normsPlusOne(baseTensors[3:], attentionTensors, []tensorRow{
 		{gguf: "attn_gate", checkpoint: "self_attn.gate_proj"},
 		{gguf: "post_attention_norm", checkpoint: "post_attention_layernorm"},
@@ -28,6 +28,23 @@ var museGlimmer = family{
 		*o = nestText(*o, "muse_glimmer")
 		return nil
 	}},
+}
+
+var glimmerContainer = container{
+	vllmClass: "MuseGlimmerForCausalLM",
+	settings: `{"out_hidden_size": 4, "projector_hidden_size": 4, "vision_config": {"num_hidden_layers": 0, "hidden_size": 4,
+		"num_attention_heads": 1, "merge_size": 1, "patch_size": 1, "patch_temporal": 1, "pos_emb_height": 1, "pos_emb_width": 1}}`,
+	tensors: func(c Config) []TensorSpec {
+		l := tensorList{Config: Config{LayerNorm: true}}
+		l.add("model.vision_tower.patch_embedder.patch_embedding.weight", 4, 3)
+		l.add("model.vision_tower.patch_embedder.position_embedding_table.weight", 1, 4)
+		l.norm("model.vision_tower.ln_pre", 4)
+		l.norm("model.vision_tower.ln_post", 4)
+		l.add("model.vision_adapter.fc1.weight", 4, 4)
+		l.add("model.vision_adapter.fc2.weight", 4, 4)
+		l.add("model.vision_projection.weight", c.Hidden, 4)
+		return l.all
+	},
 }
 
 // glimmerAfterEps is the epsilon of the norms after the branches, which is a constant in llama.cpp.

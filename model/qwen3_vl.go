@@ -13,7 +13,7 @@ import (
 var qwen3VL = family{
 	types: []string{"qwen3_vl", "qwen3_vl_text"}, classes: []string{"Qwen3VLForConditionalGeneration"}, gguf: "qwen3vl",
 	defaults: Config{KVHeads: 32, HeadDim: 128, MaxPositions: 128000, NormEps: 1e-6, RopeTheta: 5e5, QKNorm: true},
-	params:   qwen3VLParams, block: denseBlock, tensors: llamaTensors, mlx: &qwen3VLMLX,
+	params:   qwen3VLParams, block: denseBlock, tensors: llamaTensors, mlx: &qwen3VLMLX, textFamily: &qwen3,
 }
 
 // qwen3VLMoE has experts in place of each MLP.
@@ -24,7 +24,7 @@ var qwen3VLMoE = family{
 		KVHeads: 16, MaxPositions: 128000, NormEps: 1e-6, RopeTheta: 5e5, QKNorm: true,
 		Experts: Experts{Count: 60, Used: 4}, ExpertFFN: 1408,
 	},
-	params: qwen3VLParams, block: mixtureBlock, mlx: &qwen3VLMLX, transposedExperts: true,
+	params: qwen3VLParams, block: mixtureBlock, mlx: &qwen3VLMLX, transposedExperts: true, textFamily: &qwen3MoE,
 	tensors: slices.Concat(llamaTensors, routerTensors("mlp.gate"), expertTensors("mlp.experts")),
 }
 

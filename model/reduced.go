@@ -23,7 +23,10 @@ type Reduced struct {
 // Reduced returns the model that remains with the dropped and narrower sub-blocks of a variant. It
 // reads no weights. It fails if the model lacks a unit, if weights have the wrong shape, or for the
 // reasons of [Config.WithBlocks]. Whether a runtime loads the result is for the caller to check.
-func (c Config) Reduced(v Variant) (Reduced, error) {
+func (c Config) Reduced(v Variant) (Reduced, error) { return c.reduced(v, -1) }
+
+// reduced keeps the block with the number needed even if it is empty.
+func (c Config) reduced(v Variant, needed int) (Reduced, error) {
 	r := Reduced{source: c, variant: v}
 	if err := c.checkUnits(v); err != nil {
 		return r, err
@@ -37,7 +40,7 @@ func (c Config) Reduced(v Variant) (Reduced, error) {
 	}
 	out.SetWidths(perLayer(c.Layers, out.Width))
 	for b := range c.Layers {
-		if out.Has(b, Attention) || out.Has(b, MLP) || c.inMTP(b) && out.Width(b) == c.Width(b) {
+		if b == needed || out.Has(b, Attention) || out.Has(b, MLP) || c.inMTP(b) && out.Width(b) == c.Width(b) {
 			r.Blocks = append(r.Blocks, b)
 		}
 	}

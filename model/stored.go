@@ -1,12 +1,16 @@
 package model
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // StoredTensor is a tensor of a Hugging Face checkpoint, as it follows from the model's tensors.
 type StoredTensor struct {
 	Name       string
 	Shape      []int // as it is stored, except that Transposed exchanges the two dimensions
 	Transposed bool  // The matrix is stored column after column.
+	F32        bool  // The tensor loses too much in 16 bits.
 
 	// Sources names the tensors of the model that it is made of: one, or a gate and an up matrix.
 	Sources []string
@@ -23,6 +27,28 @@ func (c Config) StoredTensors() []StoredTensor {
 	return c.storedTensors(func(_ string, rows []tensorRow) tensorRow { return rows[0] })
 }
 
+// CheckpointTensors is like [Config.StoredTensors] for an export to transformers or to vLLM. For vLLM
+// each expert has its own tensors, since it loads quantized experts only in that layout.
+// Tensors without Sources are zeros that stand in for a vision encoder.
+func (c Config) CheckpointTensors(vllm bool) []StoredTensor {
+	f := c.family()
+	separate := vllm || f.textFamily == &qwen3MoE
+	list := c.storedTensors(func(_ string, rows []tensorRow) tensorRow {
+		at := slices.IndexFunc(rows, func(r tensorRow) bool { return separate && strings.Contains(r.checkpoint, "*") })
+		return rows[max(0, at)]
+	})
+	if vllm || f.container == nil {
+		return list
+	}
+	for i, t := range list {
+		list[i].Name = strings.Replace(t.Name, "model.", "model.language_model.", 1)
+	}
+	for _, t := range f.container.tensors(c) {
+		list = append(list, StoredTensor{Name: t.Name, Shape: t.Shape})
+	}
+	return list
+}
+
 // storedTensors undoes the transforms of the rows that choose returns.
 func (c Config) storedTensors(choose func(name string, rows []tensorRow) tensorRow) (list []StoredTensor) {
 	halves := map[string]piece{} // that wait for their other half
@@ -35,7 +61,7 @@ func (c Config) storedTensors(choose func(name string, rows []tensorRow) tensorR
 		back := inverse(rowOrder, height)
 		t := StoredTensor{Shape: shape, Transposed: r.transposed, Sources: []string{p.source}, Cols: inverse(colOrder, shape[len(shape)-1])}
 		if r.values != nil {
-			t.Value = r.values.write
+			t.Value, t.F32 = r.values.write, r.values == negativeExp
 		}
 		for e, name := range names {
 			switch other, second := halves[name]; {

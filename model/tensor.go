@@ -27,6 +27,7 @@ type Tensor struct {
 	factors   []float32 // the values of that scale, one for each matrix of a stack
 
 	compressed several // if not nil, the weights are stored in several arrays and kind is notDecoded
+	exact      bool    // They are not rounded to bfloat16: see exactKey.
 }
 
 // several is a matrix that is stored in several arrays.

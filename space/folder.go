@@ -16,13 +16,13 @@ import (
 // compressed-tensors or of bitsandbytes that the runtime loads, with their size in
 // model.safetensors. Modules that the runtime fuses into one matrix are one unit. Embeddings and
 // head stay uncompressed.
-func hfUnits(s *search.Space, c model.Config, job jobs.Run, sizes *export.HFSizes) error {
+func hfUnits(s *search.Space, job jobs.Run, sizes *export.HFSizes) error {
 	levels, err := hfTypes(job)
 	if err != nil {
 		return err
 	}
 	s.FixedBytes, s.Loose = sizes.Fixed, true
-	names, fused := fusedModules(c, job)
+	names, fused := fusedModules(sizes, job)
 	for _, name := range names {
 		u := search.Unit{Name: name}
 		for _, m := range fused[name] {
@@ -40,7 +40,7 @@ func hfUnits(s *search.Space, c model.Config, job jobs.Run, sizes *export.HFSize
 			bytes := int64(0)
 			for _, m := range fused[name] {
 				var n int64
-				if n, err = hfBytes(sizes, m, l); err != nil {
+				if n, err = sizes.Level(m, l); err != nil {
 					unfit = err
 					break
 				}
@@ -58,14 +58,20 @@ func hfUnits(s *search.Space, c model.Config, job jobs.Run, sizes *export.HFSize
 }
 
 // fusedModules returns the matrices of a job's runtime in forward order, and the modules in each.
-func fusedModules(c model.Config, job jobs.Run) (names []string, fused map[string][]model.Module) {
+func fusedModules(sizes *export.HFSizes, job jobs.Run) (names []string, fused map[string][]model.Module) {
 	fused = map[string][]model.Module{}
-	for _, m := range c.Modules() {
+	for _, m := range sizes.Modules() {
 		name := export.FusedName(job.Deployable, m)
 		if fused[name] == nil {
 			names = append(names, name)
 		}
 		fused[name] = append(fused[name], m)
+	}
+	for i, name := range names {
+		if modules := fused[name]; len(modules) == 1 { // The model has nothing to fuse it with.
+			delete(fused, name)
+			names[i], fused[modules[0].Name] = modules[0].Name, modules
+		}
 	}
 	return names, fused
 }
@@ -126,20 +132,4 @@ func hfLevel(method, form string) (level.Level, error) {
 		return level.Level{}, fmt.Errorf("space: --types: %w (%s or a layout such as 4b-g64; append +a8 to quantize activations to 8 bits)", err, strings.Join(hfLevels, ", "))
 	}
 	return l, nil
-}
-
-// hfBytes returns the size of a level of a module in model.safetensors.
-func hfBytes(sizes *export.HFSizes, m model.Module, l level.Level) (int64, error) {
-	layout, integers := l.Integers()
-	switch {
-	case l.Dense():
-		return sizes.Dense(m), nil
-	case l.FP8():
-		return sizes.FP8(m), nil
-	case l.FourBit() != "":
-		return sizes.FourBit(m, l.FourBit())
-	case !integers:
-		return 0, fmt.Errorf("space: --types: compressed-tensors has no form for %v", l)
-	}
-	return sizes.Integers(m, layout, l.RoundsInputs())
 }

@@ -46,7 +46,7 @@ func findGrids(ck *model.Checkpoint, job jobs.Run, sizes Sizes) (map[string]sear
 			}
 		}
 	case sizes.HF != nil:
-		_, units = fusedModules(c, job)
+		_, units = fusedModules(sizes.HF, job)
 	}
 	levels, found := gridLevels(job), map[string]search.Choice{}
 	for name, modules := range units {
@@ -106,7 +106,7 @@ func (s Sizes) bytesAt(modules []model.Module, l level.Level) (sum int64, ok boo
 		case ggml:
 			n, err = s.GGUF.Unit(m.Name, t)
 		default:
-			n, err = hfBytes(s.HF, m, l)
+			n, err = s.HF.Level(m, l)
 		}
 		if err != nil {
 			return 0, false

@@ -187,7 +187,7 @@ func addUnits(s *search.Space, c model.Config, job jobs.Run, target search.Targe
 		case sizes.MLX != nil:
 			return mlxUnits(s, c, job, sizes.MLX)
 		case sizes.HF != nil:
-			return hfUnits(s, c, job, sizes.HF)
+			return hfUnits(s, job, sizes.HF)
 		}
 		return quantUnits(s, c, job)
 	case jobs.SpaceDrop:

@@ -53,8 +53,8 @@ type Searched struct {
 // Search is [CheckOn] with the target too, so that a forecast need not build the space again.
 func Search(ck *model.Checkpoint, job jobs.Run) (out Searched, err error) {
 	c := ck.Config()
-	if c.GGUFLayout() && job.Runtime().Format == "hf" {
-		return out, fault.Job("--deployable %s: %s can only be exported as GGUF or for MLX", job.Deployable, c.Family())
+	if c.Listed() && job.Runtime().Format == "hf" {
+		return out, fault.Job("--deployable %s: %s can only be exported as GGUF: use --deployable gguf", job.Deployable, c.Family())
 	}
 	if c.GGUFLayout() && job.Space == jobs.SpaceDrop {
 		return out, fault.Job("--space %s: no layers can be dropped from %s", job.Space, c.Family())

@@ -180,7 +180,7 @@ const leastBits = 4.5
 // chosen for a size. Simulated asks for such a folder on purpose.
 func checkForeign(x *writer.Subject, in writer.Input) error {
 	c, levels, foreign := x.Slot.Config(), x.Levels.ExpandFor(x.Slot.Config()), ""
-	if in.Format != writer.FormatHuggingFace || in.Simulated || !c.LikeLlama() { // others have no compressed folders
+	if in.Format != writer.FormatHuggingFace || in.Simulated {
 		return nil
 	}
 	for _, m := range c.Modules() {

@@ -13,7 +13,7 @@ import (
 )
 
 // WriteExperts exports a mixture of experts with in.Experts of them in each block, and all else of
-// its GGUF file as it is. choose returns the numbers of those that stay, by block, with notes for
+// the model as it is. choose returns the numbers of those that stay, by block, with notes for
 // the user. It is called once, when nothing else is in the way, and not if all stay.
 func WriteExperts(ctx context.Context, ck *model.Checkpoint, in Input, choose func() (keep map[int][]int, notes []string, err error), report payload.Reporter) (Result, error) {
 	all := ck.Config().Experts
@@ -26,14 +26,18 @@ func WriteExperts(ctx context.Context, ck *model.Checkpoint, in Input, choose fu
 			keep[m.Block] = append(keep[m.Block], e)
 		}
 	}
+	if in.Experts == all.Count {
+		choose = func() (map[int][]int, []string, error) { return keep, nil, nil }
+	}
+	if in.Format == FormatHuggingFace {
+		return in.writeExpertsCheckpoint(ctx, ck, keep, choose, report)
+	}
 	return in.rewrite(ctx, ck, rewriting{
 		size: func(o export.GGUFOptions) (int64, error) { return export.FewerExpertsBytes(ck, keep, o) },
 		write: func(path string, o export.GGUFOptions) (res export.GGUFResult, err error) {
 			var notes []string
-			if in.Experts < all.Count {
-				if keep, notes, err = choose(); err != nil {
-					return res, err
-				}
+			if keep, notes, err = choose(); err != nil {
+				return res, err
 			}
 			res, err = export.FewerExperts(path, ck, keep, o)
 			res.Notes = append(res.Notes, notes...)

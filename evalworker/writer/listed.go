@@ -69,15 +69,20 @@ type rewriting struct {
 	same  string                  // what check has then shown
 }
 
-// rewrite writes such a file, checks it and moves it to its place.
-func (in Input) rewrite(ctx context.Context, ck *model.Checkpoint, r rewriting, report payload.Reporter) (out Result, err error) {
+// checkRewrite checks the weights of a source, and that the export overwrites nothing of value.
+func (in Input) checkRewrite(ck *model.Checkpoint) error {
 	if err := ck.Check(); err != nil {
-		return out, err
+		return err
 	}
 	if err := checkSources(append(ck.Paths(), in.Config, in.Text, in.Imatrix), append(in.files(), in.Out)...); err != nil {
-		return out, err
+		return err
 	}
-	if err := in.checkOwn(); err != nil {
+	return in.checkOwn()
+}
+
+// rewrite writes such a file, checks it and moves it to its place.
+func (in Input) rewrite(ctx context.Context, ck *model.Checkpoint, r rewriting, report payload.Reporter) (out Result, err error) {
+	if err := in.checkRewrite(ck); err != nil {
 		return out, err
 	}
 	o := in.gguf()
@@ -106,14 +111,21 @@ func (in Input) rewrite(ctx context.Context, ck *model.Checkpoint, r rewriting, 
 	if made.trial, err = tryListed(ctx, in.Options, ck, res.Files[0], report); err != nil {
 		return out, err
 	}
-	made.notes = append(append(made.notes, "The file was not evaluated: "+r.same+"."), in.oldAdapter()...)
+	made.notes = append(made.notes, in.oldAdapter()...)
+	return in.installUnscored(ck, staged, made, r.same)
+}
+
+// installUnscored moves an export to its place, with a card. same says what was checked instead of
+// its NLL.
+func (in Input) installUnscored(ck *model.Checkpoint, staged string, made exported, same string) (out Result, err error) {
+	made.notes = append(made.notes, "The file was not evaluated: "+same+".")
 	digest, err := ck.Digest()
 	if err != nil {
 		return out, err
 	}
 	card := export.Card{
 		Title: filepath.Base(in.Out), Format: made.format, Bytes: made.bytes, Base: in.Model, Origin: export.OriginOf(ck, in.Model), Digest: digest, Command: in.Command,
-		Files: made.cardFiles(), Units: made.units, Notes: made.notes, Check: made.trial.note(r.same),
+		Files: made.cardFiles(), Units: made.units, Notes: made.notes, Check: made.trial.note(same),
 	}
 	return in.result(made), in.install(staged, card, made)
 }

@@ -29,8 +29,8 @@ func checkExperts(cmd *cobra.Command, args []string, in *evalworker.ExportInput)
 		return fault.Usage("--experts takes a model, not a run")
 	case in.Text != "" && in.Imatrix != "":
 		return fault.Usage("--experts ranks the experts by either --text or --importance-from: leave one out")
-	case in.Format != "" && in.Format != evalworker.FormatGGUF:
-		return fault.Usage("--experts writes --format gguf, not %s", in.Format)
+	case in.Format != "" && in.Format != evalworker.FormatGGUF && in.Format != evalworker.FormatHuggingFace:
+		return fault.Usage("--experts writes --format gguf or hf, not %s", in.Format)
 	}
 	if err := only(cmd, "only removes experts and copies everything else", own); err != nil {
 		return err
