@@ -1,6 +1,7 @@
 package paretopress
 
 import (
+	"cmp"
 	"context"
 	"time"
 )
@@ -43,13 +44,17 @@ func Forecast(ctx context.Context, job Job, o Options) (_ Estimate, err error) {
 	if err != nil {
 		return Estimate{}, err
 	}
-	f, err := rs.Estimate(ctx, p)
+	f, err := rs.Estimate(ctx, &p)
 	e := Estimate{
 		ID: p.ID, Folder: p.Folder, InitialFile: f.Text + f.Levels, Measured: f.Measured,
-		DownloadBytes: f.Download, DiskBytes: f.Disk, MaxDiskBytes: f.DiskMost, MemoryBytes: f.Memory,
+		DownloadBytes: f.Download, DiskBytes: f.Disk, MaxDiskBytes: f.DiskMost, MemoryBytes: f.Shapes.Memory,
+	}
+	if f.Model != nil { // Before a download, the forecast includes the files.
+		e.DiskBytes += f.Sizes.Files
+		e.MaxDiskBytes += f.Sizes.Files
 	}
 	if !job.Quick {
 		e.Search, e.Refine, e.Evaluate = f.Search, f.Refine, f.HeldOut
 	}
-	return e, err
+	return e, cmp.Or(err, f.Unfit)
 }

@@ -3,8 +3,8 @@ package paretopress
 import (
 	"sync"
 
+	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/workflows"
-	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // Progress reports what a call is working on and how far it has come.
@@ -104,24 +104,16 @@ func (o *overallProgress) stageOf(step string) int {
 	return -1
 }
 
-// partOfStage returns the completed fraction of a stage. Refinement has four parts, each of which
-// counts from zero.
+// partOfStage returns the completed fraction of a stage.
 func partOfStage(p Progress) float64 {
 	if p.Total <= 0 {
 		return 0
 	}
 	part := min(1, float64(p.Done)/float64(p.Total))
-	switch {
-	case p.Step != StepRefine:
-		return part
-	case p.Note == payload.NoteWriting:
-		return 0.1 * part
-	case p.Note == payload.NoteGradients:
-		return 0.1 + 0.35*part
-	case p.Note == payload.NoteJudging:
-		return 0.9 + 0.1*part
+	if p.Step == StepRefine {
+		part, _ = ui.PartOfRefining(p.Note, part)
 	}
-	return 0.45 + 0.45*part
+	return part
 }
 
 func (o *overallProgress) update(p Progress) {

@@ -39,11 +39,7 @@ func startRun(ctx context.Context, c client.Client, in payload.RunInput, anew bo
 	if in.Tuning.Queue != "" {
 		o.Memo["queue"] = in.Tuning.Queue
 	}
-	run, err := begin(ctx, c, o, WorkflowCompress, in, anew)
-	if err != nil {
-		return nil, fmt.Errorf("workflows: start run %s: %w", in.ID, err)
-	}
-	return run, nil
+	return begin(ctx, c, o, WorkflowCompress, in, anew)
 }
 
 // memoOf returns what lists of jobs know of a run; see [Job].
@@ -58,11 +54,7 @@ func StartFinetune(ctx context.Context, c client.Client, in payload.FinetuneInpu
 	o := startOptions(in.ID, in.Model, in.Attributes, in.Tuning)
 	o.StaticSummary = fmt.Sprintf("%s %s", in.Model, in.Method)
 	o.Memo = map[string]any{"folder": in.Folder, "model": in.Model, "method": in.Method, "objective": in.Objective, "steps": in.Steps}
-	run, err := begin(ctx, c, o, WorkflowFinetune, in, false)
-	if err != nil {
-		return nil, fmt.Errorf("workflows: start training %s: %w", in.ID, err)
-	}
-	return run, nil
+	return begin(ctx, c, o, WorkflowFinetune, in, false)
 }
 
 // StartSubnets starts the search for subnetworks, or attaches to it if a workflow of its id is
@@ -72,11 +64,7 @@ func StartSubnets(ctx context.Context, c client.Client, in payload.SubnetsInput)
 	o := startOptions(in.ID, in.Model, in.Attributes, in.Tuning)
 	o.StaticSummary = in.Model + " subnetworks"
 	o.Memo = map[string]any{"folder": in.Folder, "model": in.Model, "seed": in.Seed}
-	run, err := begin(ctx, c, o, WorkflowSubnets, in, false)
-	if err != nil {
-		return nil, fmt.Errorf("workflows: start %s: %w", in.ID, err)
-	}
-	return run, nil
+	return begin(ctx, c, o, WorkflowSubnets, in, false)
 }
 
 // startOptions returns the options of a job. Starting a job again attaches to it or, if it has
@@ -116,7 +104,10 @@ func begin(ctx context.Context, c client.Client, o client.StartWorkflowOptions, 
 	if err == nil && anew { // the new one would wait for the old one's children
 		err = haltChildren(ctx, c, d.GetPendingChildren(), "its job is started anew")
 	}
-	return run, err
+	if err != nil {
+		return nil, fmt.Errorf("workflows: start job %s: %w", o.ID, err)
+	}
+	return run, nil
 }
 
 // Await waits until a job has ended, and returns the error that ended it. A call that fails is not

@@ -13,6 +13,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/training"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/outfile"
 	"github.com/paretopress/paretopress/internal/store"
 )
 
@@ -45,7 +46,7 @@ func (m *Config) giveProgress(ctx context.Context, shared, folder string) error 
 	if err != nil || len(there) > 0 && slices.Max(there) >= state {
 		return err
 	}
-	digest, err := store.FileSHA256(path)
+	digest, err := outfile.Sum(path)
 	if err == nil {
 		err = m.Store.AddFile(ctx, digest, path)
 	}

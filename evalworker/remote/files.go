@@ -10,7 +10,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/store"
+	"github.com/paretopress/paretopress/internal/outfile"
 )
 
 // trustStore is how long a file counts as there after it was put into the store: somebody, or a
@@ -41,7 +41,7 @@ func (m *Config) digest(path string) (string, error) {
 	if d, ok := m.files.Load(id); ok {
 		return d.(string), nil
 	}
-	d, err := store.FileSHA256(path)
+	d, err := outfile.Sum(path)
 	if err != nil {
 		return "", fmt.Errorf("evalworker: %w", err)
 	}

@@ -359,18 +359,6 @@ func (s *Store) Fetch(ctx context.Context, digest, path string) error {
 	})
 }
 
-// FileSHA256 returns the SHA-256 of a file.
-func FileSHA256(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer func() { _ = f.Close() }() // opened for reading only
-	h := sha256.New()
-	_, err = io.Copy(h, f)
-	return hex.EncodeToString(h.Sum(nil)), err
-}
-
 // SHA256 returns the SHA-256 of data, 64 hexadecimal digits.
 func SHA256(data []byte) string {
 	sum := sha256.Sum256(data)

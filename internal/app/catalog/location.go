@@ -36,6 +36,11 @@ var (
 	Subnets  = Kind{Name: "search", Command: "nas", file: jobdir.SubnetsJob, names: jobdir.Subnets}
 )
 
+// ResumeCommand returns the command that continues the job of this kind in a directory.
+func (k Kind) ResumeCommand(folder string) string {
+	return "paretopress " + k.Command + " --resume --out " + jobs.ShellWord(folder)
+}
+
 // KindAt returns the kind of the job in folder. If it has none the error is fs.ErrNotExist.
 func KindAt(folder string) (k Kind, err error) {
 	for _, k = range []Kind{Training, Subnets, Run} {
@@ -172,7 +177,7 @@ func (cat *Catalog) Locate(k Kind, name string, key []byte, at Where, keyIn func
 		return p, nil
 	}
 	if !row.Done() {
-		return p, fault.Usage("this job was started in %s; continue it with: paretopress %s --resume --out %s", earlier, k.Command, jobs.ShellWord(earlier))
+		return p, fault.Usage("this job was started in %s; continue it with: %s", earlier, k.ResumeCommand(earlier))
 	}
 	cat.Say("copying the existing results from %s to %s", earlier, p.Folder)
 	p.Exists = true

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/internal/jobdir"
-	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -21,5 +20,5 @@ func HomeNote(st payload.Status) string {
 	if err != nil {
 		return ""
 	}
-	return "waits for this machine, which has its folder: paretopress " + k.Command + " --resume --out " + jobs.ShellWord(st.Folder)
+	return "waits for this machine, which has its folder: " + k.ResumeCommand(st.Folder)
 }

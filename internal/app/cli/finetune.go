@@ -58,10 +58,9 @@ Use --resume to continue an interrupted job. You can also put the flags in a YAM
 	return cmd
 }
 
-// finetuneFlags binds the flags of a training's job to j, whose values become the defaults. The
-// names equal the keys in finetune.yaml.
+// finetuneFlags adds the flags of a training's job. Their names equal the keys in finetune.yaml.
 func finetuneFlags(f *pflag.FlagSet, j *jobs.Training) {
-	f.StringVar(&j.Model, "model", j.Model, modelUsage+" (default builtin)")
+	flagsOfRun(f, "model")
 	f.StringVar(&j.Teacher, "teacher", j.Teacher, "`model` to distill from (default: the input model before --config is applied)")
 	f.StringVar(&j.Config, "config", j.Config, "configuration `file` that says how to compress the model before "+
 		"training (default: no compression)")
@@ -87,7 +86,7 @@ func finetuneFlags(f *pflag.FlagSet, j *jobs.Training) {
 	f.IntVar(&j.Batch, "batch", j.Batch, "number of text windows or instructions per microbatch (default 8)")
 	f.IntVar(&j.Accumulation, "accumulation", j.Accumulation, "number of microbatches per optimizer step (default 1)")
 	f.IntVar(&j.SeqLen, "seq-len", j.SeqLen, "length of a text window, or maximum length of an instruction, in tokens (default 512)")
-	f.IntVar(&j.MaxWindows, "max-windows", j.MaxWindows, "maximum number of text windows to use (default: all)")
+	flagsOfRun(f, "max-windows")
 	f.StringVar(&j.Part, "part", j.Part, "part of the text to train on: all (everything except the held-out text) "+
 		"or calibration (which also excludes the text that a run searches on) (default all)")
 	f.Float64Var(&j.LearningRate, "learning-rate", j.LearningRate, "peak learning rate (default: depends on the "+
@@ -106,10 +105,7 @@ func finetuneFlags(f *pflag.FlagSet, j *jobs.Training) {
 	f.Float64Var(&j.Smallest, "smallest", j.Smallest, "size of the smallest subnetwork to train, as a `fraction` of "+
 		"all attention and MLP parameters (default 0.5)")
 	fractions(f, "density", "initial-reselection-rate", "smallest")
-	f.Uint64Var(&j.Seed, "seed", j.Seed, "random seed (default 0)")
-	f.StringVar(&j.Numerics, "numerics", j.Numerics, "arithmetic to use: exact (float32, identical results on every "+
-		"CPU) or fast (bfloat16 products, identical results on CPUs of the same kind) (default fast if the CPU "+
-		"has bfloat16 instructions, otherwise exact)")
+	flagsOfRun(f, "seed", "numerics")
 	f.StringVar(&j.Name, "name", j.Name, "`name` of the training job (default: derived from the model and the method)")
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/internal/app/catalog"
 	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/jobs"
 )
 
 func (s *session) frontCommand() *cobra.Command {
@@ -45,7 +44,7 @@ func (s *session) frontCommand() *cobra.Command {
 			}
 			s.PrintFront(result)
 			if catalog.Interrupted(folder) {
-				s.Say("the run was interrupted; resume it with: paretopress run --resume --out %s%s", jobs.ShellWord(folder), s.catalog.DataFlag())
+				s.Say("the run was interrupted; resume it with: %s%s", catalog.Run.ResumeCommand(folder), s.catalog.DataFlag())
 			}
 			return nil
 		},

@@ -74,6 +74,16 @@ func (s *session) jobOfFlags(ctx context.Context, flags *pflag.FlagSet) (jobs.Ru
 	return s.resolver.BuildJob(ctx, resolve.RunRequest{Request: r})
 }
 
+// flagsOfRun adds flags that mean the same for another kind of job as for a run. [settingsOf] reads
+// their values.
+func flagsOfRun(f *pflag.FlagSet, names ...string) {
+	var all pflag.FlagSet
+	jobFlags(&all, &jobs.Run{})
+	for _, name := range names {
+		f.AddFlag(all.Lookup(name))
+	}
+}
+
 // jobFlags binds the flags of a job to j, whose values become the defaults. The names equal the
 // keys in job.yaml.
 func jobFlags(f *pflag.FlagSet, j *jobs.Run) {

@@ -64,31 +64,25 @@ current step. You can also put the flags in a YAML file and pass it with -f.`,
 	return cmd
 }
 
-// subnetsFlags binds the flags of nas's job to j, whose values become the defaults. The names equal
-// the keys in nas.yaml.
+// subnetsFlags adds the flags of nas's job. Their names equal the keys in nas.yaml.
 func subnetsFlags(f *pflag.FlagSet, j *jobs.Subnets) {
-	f.StringVar(&j.Model, "model", j.Model, modelUsage+" (default builtin)")
+	flagsOfRun(f, "model")
 	f.StringVar(&j.Text, "text", j.Text, "`files` with training and evaluation text, as for run --text (default: "+
 		"text that the model generates; the built-in model has its own text)")
 	f.StringVar(&j.Task, "task", j.Task, "`file` of multiple-choice questions to evaluate the final models of each "+
 		"search on; with --objectives bytes,error, half of the questions also guide the search")
-	f.IntSliceVar(&j.Widths, "widths", j.Widths, "numbers of channels that an MLP may be narrowed to in a width "+
-		"search (default: a quarter, a half and three quarters of its channels)")
-	f.IntSliceVar(&j.Groups, "groups", j.Groups, "numbers of KV heads that attention may be reduced to in a width "+
-		"search (default: keep all heads)")
+	flagsOfRun(f, "widths", "groups")
 	f.StringSliceVar(&j.Objectives, "objectives", j.Objectives, "metrics of the Pareto front of trained "+
 		"subnetworks, named as for run --objectives. Unlike in run, listing error makes the search optimize "+
 		"accuracy on --task. bytes is added if a later step needs the best model within --size (default bytes,kl)")
-	f.StringVar(&j.SpeedCommand, "speed-command", j.SpeedCommand, "`command` that measures the prefill and decode "+
-		"speed of the GGUF file {}, such as 'llama-bench -o json -m {}' (default: time the evaluator itself)")
+	flagsOfRun(f, "speed-command")
 	f.Float64Var(&j.Smallest, "smallest", j.Smallest, "size of the smallest subnetwork to train, as a `fraction` of "+
 		"all attention and MLP parameters (default 0.5)")
 	fractions(f, "smallest")
 	f.StringVar(&j.Method, "method", j.Method, "fine-tuning method; see finetune --method (default full)")
 	f.StringVar(&j.Search, "search", j.Search, "method for searching the trained subnetworks: guided, or linas or "+
 		"nsga2 as in LLaMA-NAS (default guided, or linas if --objectives includes error)")
-	f.IntVar(&j.Population, "population", j.Population, "for nsga2 and linas: number of candidates per generation "+
-		"(default: depends on --budget)")
+	flagsOfRun(f, "population")
 	f.IntVar(&j.Steps, "steps", j.Steps, "number of steps for training all subnetworks, and again for healing the "+
 		"selected one (default 70; 20 for the built-in model)")
 	tokensVar(f, &j.Budget, "budget", "number of tokens that each search may evaluate candidates on (default "+
@@ -97,14 +91,7 @@ func subnetsFlags(f *pflag.FlagSet, j *jobs.Subnets) {
 		"training and quantization, such as 180MB (default: 70% of the model's size)")
 	f.BoolVar(&j.NoHeal, "no-heal", j.NoHeal, "do not train the selected subnetwork further")
 	f.BoolVar(&j.NoQuantize, "no-quantize", j.NoQuantize, "do not quantize the selected subnetwork")
-	f.IntVar(&j.SeqLen, "seq-len", j.SeqLen, "length in tokens of the windows that the text is split into (default 512)")
-	f.IntVar(&j.MaxWindows, "max-windows", j.MaxWindows, "maximum number of text windows to use (default: all)")
-	f.Uint64Var(&j.Seed, "seed", j.Seed, "random seed (default 0)")
-	f.StringVar(&j.Numerics, "numerics", j.Numerics, "arithmetic to use: exact (float32, identical results on every "+
-		"CPU) or fast (bfloat16 products, identical results on CPUs of the same kind) (default fast if the CPU "+
-		"has bfloat16 instructions, otherwise exact)")
-	f.StringVar(&j.Bank, "bank", j.Bank, "`directory` for banks, which cache compressed matrices and their "+
-		"estimated KL costs for later runs (default: banks/ in the data directory)")
+	flagsOfRun(f, "seq-len", "max-windows", "seed", "numerics", "bank")
 	f.StringVar(&j.Name, "name", j.Name, "`name` of the job (default: derived from the model)")
 }
 

@@ -14,7 +14,6 @@ import (
 
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/report"
 )
@@ -49,11 +48,7 @@ model and calibration data reuse them.`,
 		"integer formats of --space quant and vLLM, and all GGUF quantization types, built with --quant-method)")
 	f.IntVar(&o.blocks, "blocks", 6, "number of layers to sample, spread across the model")
 	f.StringVar(&o.plot, "plot", "", "write a plot to this .svg, .png or .pdf `file`")
-	all := pflag.NewFlagSet("job", pflag.ContinueOnError)
-	jobFlags(all, &jobs.Run{})
-	for _, name := range []string{"model", "text", "quant-method", "bits", "group", "seq-len", "max-windows", "calibration-tokens", "numerics", "bank"} {
-		f.AddFlag(all.Lookup(name))
-	}
+	flagsOfRun(f, "model", "text", "quant-method", "bits", "group", "seq-len", "max-windows", "calibration-tokens", "numerics", "bank")
 	s.limitFlags(f)
 	return cmd
 }

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -20,6 +19,7 @@ import (
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/hidden"
 	"github.com/paretopress/paretopress/internal/hub"
+	"github.com/paretopress/paretopress/internal/outfile"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/report"
 )
@@ -82,14 +82,8 @@ func Open(folder string) (*Collection, error) {
 // intact reports whether a file can be read and has its digest. That takes minutes for a collection
 // of a large model, so [Open] asks only about files that were written to after the manifest.
 func (c *Collection) intact(p Part) bool {
-	f, err := os.Open(c.path(p.Name))
-	if err != nil {
-		return false
-	}
-	defer func() { _ = f.Close() }() // opened for reading only
-	h := sha256.New()
-	_, err = io.Copy(h, f)
-	return err == nil && hex.EncodeToString(h.Sum(nil)) == p.SHA256
+	sum, err := outfile.Sum(c.path(p.Name))
+	return err == nil && sum == p.SHA256
 }
 
 func (c *Collection) path(name string) string { return filepath.Join(c.Folder, name) }

@@ -15,6 +15,7 @@ import (
 	"github.com/paretopress/paretopress/internal/app/start"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/objective"
 )
 
@@ -86,21 +87,21 @@ func (p *page) advice() {
 			amounts = append(amounts, strconv.Itoa(all[0].MemoryGB))
 		}
 		if at := slices.IndexFunc(p.Files, func(f File) bool { return f.Size == a.Size }); at >= 0 {
-			p.line("| %s GB | **%s** | %s |", either(amounts), link(p.Files[at]), decimal(a.Bytes))
+			p.line("| %s GB | **%s** | %s |", either(amounts), link(p.Files[at]), machine.SizeText(a.Bytes))
 		} else {
-			p.line("| %s GB | none fits | %s or more |", either(amounts), decimal(p.Files[0].Bytes+p.Context.Bytes))
+			p.line("| %s GB | none fits | %s or more |", either(amounts), machine.SizeText(p.Files[0].Bytes+p.Context.Bytes))
 		}
 	}
 	p.block("\nThe memory needed is the file size plus %s for a context of %s tokens in llama.cpp (f16 KV cache "+
 		"and buffers). Of the files that fit, the table names the smallest that measures as good as the "+
-		"original, or else the one closest to the original.", decimal(p.Context.Bytes), grouped(int64(p.Context.Tokens)))
+		"original, or else the one closest to the original.", machine.SizeText(p.Context.Bytes), grouped(int64(p.Context.Tokens)))
 }
 
 func (p *page) sizes() {
 	p.block("## All sizes")
 	p.line("| file | size | bits per weight | KL | same top token | quality |\n|---|---:|---:|---:|---:|---|")
 	for _, f := range p.Files {
-		size := decimal(f.Bytes)
+		size := machine.SizeText(f.Bytes)
 		if len(f.Parts) > 1 {
 			size += fmt.Sprintf(" in %d parts", len(f.Parts))
 		}
@@ -154,7 +155,7 @@ func (p *page) commands() {
 	p.block("```sh\n# llama.cpp\n%s %s\n# Ollama\n%s\n# LM Studio\n%s\n%s\n```", server, p.Context.Flags, ollama, studio, planned.StudioLoad())
 	if sees {
 		p.block("For image input, every size needs the vision encoder [%s](%[1]s) and %s more memory. "+
-			"That file is included unchanged and was not measured.", projector.Name, decimal(projector.Bytes))
+			"That file is included unchanged and was not measured.", projector.Name, machine.SizeText(projector.Bytes))
 	}
 	if ollama == created {
 		p.block("Ollama needs this as `Modelfile` beside the model:")
@@ -311,17 +312,6 @@ func either(words []string) string {
 		return words[0]
 	}
 	return strings.Join(words[:last], ", ") + " or " + words[last]
-}
-
-// decimal formats bytes in powers of 1000, as the hub does.
-func decimal(bytes int64) string {
-	switch {
-	case bytes < 1e6:
-		return fmt.Sprintf("%.1f kB", float64(bytes)/1e3)
-	case bytes < 1e9:
-		return fmt.Sprintf("%.2f MB", float64(bytes)/1e6)
-	}
-	return fmt.Sprintf("%.2f GB", float64(bytes)/1e9)
 }
 
 // grouped formats a number that is not negative with commas between its thousands.

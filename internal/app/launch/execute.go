@@ -14,7 +14,6 @@ import (
 	"github.com/paretopress/paretopress/internal/app/devserver/lease"
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -73,7 +72,7 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 	}
 	if (running || folder != "" && catalog.Interrupted(folder)) && folder != p.Folder {
 		if _, err := os.Stat(folder); !errors.Is(err, fs.ErrNotExist) {
-			return fault.Usage("this job was started in %s; continue it with: paretopress %s --resume --out %s", folder, k.Command, jobs.ShellWord(folder))
+			return fault.Usage("this job was started in %s; continue it with: %s", folder, k.ResumeCommand(folder))
 		}
 		if err := workflows.Halt(ctx, b.Client, p.ID, "its folder is gone"); err != nil {
 			return err
@@ -163,7 +162,7 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 		return fmt.Errorf("%s %s: %w", k.Name, p.ID, err)
 	}
 	if err != nil {
-		how := fmt.Sprintf("resume with: paretopress %s --resume --out %s%s", k.Command, jobs.ShellWord(p.Folder), ln.again(o.quick)+ln.ServerFlags())
+		how := fmt.Sprintf("resume with: %s%s", k.ResumeCommand(p.Folder), ln.again(o.quick)+ln.ServerFlags())
 		return fmt.Errorf("%s %s: %w; %s", k.Name, p.ID, err, cmp.Or(o.Again, how))
 	}
 	return do.Print(b, time.Since(began))
@@ -223,23 +222,20 @@ func (ln *Launcher) again(quick bool) string {
 // leave ends a command that the user has interrupted: its job goes on if the server does, and is
 // stopped otherwise.
 func (ln *Launcher) leave(b *Backend, k catalog.Kind, p catalog.Location, quick bool) error {
-	if b.stays() && len(ln.Resolver.Commands) > 0 {
-		ln.Say("\nthe job is waiting, because no other process runs its --fitness-command; resume with: "+
-			"paretopress %s --resume --out %s%s", k.Command, jobs.ShellWord(p.Folder), ln.ServerFlags())
-		return ui.ErrInterrupted
-	}
-	if b.stays() && ln.Remote != nil {
+	resume := k.ResumeCommand(p.Folder)
+	switch {
+	case !b.stays():
+		ln.Say("\nstopping; resume with: %s", resume+ln.again(quick)+ln.Catalog.DataFlag())
+		if err := ln.interrupt(b, p); err != nil {
+			ln.Say("paretopress: %v", err)
+		}
+	case len(ln.Resolver.Commands) > 0:
+		ln.Say("\nthe job is waiting, because no other process runs its --fitness-command; resume with: %s", resume+ln.ServerFlags())
+	case ln.Remote != nil:
 		ln.Say("\nthe other machines finish their current tasks, and a running worker takes over a run after a "+
-			"few minutes; to continue on this machine instead: paretopress %s --resume --out %s%s%s", k.Command, jobs.ShellWord(p.Folder), ln.again(quick), ln.ServerFlags())
-		return ui.ErrInterrupted
-	}
-	if b.stays() {
+			"few minutes; to continue on this machine instead: %s", resume+ln.again(quick)+ln.ServerFlags())
+	default:
 		ln.Say("\nthe job continues; watch it with: paretopress jobs watch %s%s", p.ID, ln.ServerFlags())
-		return ui.ErrInterrupted
-	}
-	ln.Say("\nstopping; resume with: paretopress %s --resume --out %s%s%s", k.Command, jobs.ShellWord(p.Folder), ln.again(quick), ln.Catalog.DataFlag())
-	if err := ln.interrupt(b, p); err != nil {
-		ln.Say("paretopress: %v", err)
 	}
 	return ui.ErrInterrupted
 }

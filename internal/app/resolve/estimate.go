@@ -7,6 +7,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/forecast"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/space"
 )
 
@@ -17,47 +18,50 @@ const MeasuredParameters = 500e6
 // Estimate is what a run will need on this machine.
 type Estimate struct {
 	forecast.Forecast
-	Download, Memory int64 // in bytes; Memory is 0 if it is not known
-	Measured         bool  // The times were measured on the model, not derived from its shapes.
+	Shapes   forecast.Outlook // what the model's shapes predict; zero if llama.cpp evaluates it
+	Measured bool             // The times were measured on the model, not derived from its shapes.
+	Sizes    SizeCheck
+	Unfit    error // why the run would be refused, or nil
+
+	Model    *model.Checkpoint // It is nil if the weights are not downloaded.
+	Download int64             // the size of such weights in bytes
 }
 
-// Estimate forecasts a run that was planned as a dry run. If the run would be refused, it returns
-// the reason along with the estimate.
-func (rs *Resolver) Estimate(ctx context.Context, p RunPlan) (e Estimate, err error) {
-	ck, err := rs.OpenAny(ctx, p.Job.Model)
-	if u := rs.Ahead; u != nil {
+// Estimate forecasts a run that was planned as a dry run, and fills in the plan's search space.
+func (rs *Resolver) Estimate(ctx context.Context, p *RunPlan) (e Estimate, err error) {
+	if rs.Ahead == nil {
+		e.Model, err = rs.OpenAny(ctx, p.Job.Model)
+	}
+	if u := rs.Ahead; u != nil { // also for a run that has begun, whose model has left the cache
 		o := rs.Outlook(p.Job, u.Config)
+		e = Estimate{Shapes: o, Download: u.Bytes, Sizes: FitsAhead(p.Job, u.Config, u.Bytes)}
 		e.Text, e.Levels, e.Disk, e.DiskMost = o.Text, o.Levels, o.Inputs+o.Files, o.Inputs+o.Files
-		e.Download, e.Memory = u.Bytes, o.Memory
-		return e, cmp.Or(p.refusal(FitsAhead(p.Job, u.Config, u.Bytes)), rs.CheckAhead(p.Job, u, o))
+		e.Unfit = cmp.Or(p.refusal(e.Sizes), rs.CheckAhead(p.Job, u, o))
+		return e, nil
 	}
 	if err != nil {
 		return e, err
 	}
-	if err := rs.CheckLlama(ctx, p.Job, ck); err != nil {
+	if err := rs.CheckLlama(ctx, p.Job, e.Model); err != nil {
 		return e, err
 	}
-	var sizes SizeCheck
 	if !p.Exists {
-		sizes = CheckSizes(p.Job, ck, p.Searched.Space)
-	} else if p.Searched.Space, p.Searched.Target, err = space.Of(ck, p.Job); err != nil {
+		e.Sizes = CheckSizes(p.Job, e.Model, p.Searched.Space)
+	} else if p.Searched.Space, p.Searched.Target, err = space.Of(e.Model, p.Job); err != nil {
 		return e, err
 	}
-	var shapes forecast.Outlook
-	if evaluator.InEngine(ck.Config()) && p.Job.Evaluator != jobs.EvaluatorLlama {
-		shapes = rs.Outlook(p.Job, ck.Config())
+	c := e.Model.Config()
+	if evaluator.InEngine(c) && p.Job.Evaluator != jobs.EvaluatorLlama {
+		e.Shapes = rs.Outlook(p.Job, c)
 	}
-	e.Memory = shapes.Memory
-	e.Measured = shapes.Levels == 0 || ck.Config().Parameters() <= MeasuredParameters
+	e.Measured = e.Shapes.Levels == 0 || c.Parameters() <= MeasuredParameters
 	if !e.Measured {
-		e.Forecast = shapes.Forecast(p.Job, p.Searched.Space)
-	} else if e.Forecast, err = rs.Forecast(ctx, p); err != nil {
+		e.Forecast = e.Shapes.Forecast(p.Job, p.Searched.Space)
+	} else if e.Forecast, err = rs.Forecast(ctx, *p); err != nil {
 		return e, err
 	}
-	noRoom := CheckDisks(p.Job.Bank, e.Disk, p.Folder, sizes.Files)
-	e.Disk += sizes.Files
-	e.DiskMost += sizes.Files
-	return e, cmp.Or(p.refusal(sizes), noRoom)
+	e.Unfit = cmp.Or(p.refusal(e.Sizes), CheckDisks(p.Job.Bank, e.Disk, p.Folder, e.Sizes.Files))
+	return e, nil
 }
 
 // refusal returns why the run's sizes keep it from starting, or nil.

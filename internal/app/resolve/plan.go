@@ -43,6 +43,7 @@ type RunPlan struct {
 
 	Relimited bool // the budget or the time is not the one that the run had
 	moved     bool // its models are at other places than its folder says
+	verified  bool // it is done, and its files have just been compared with their checksums
 }
 
 // PlanAt returns the plan of the job in a folder, as it began. read is such as [jobs.ReadRun].
@@ -206,11 +207,12 @@ func (rs *Resolver) Begin(ctx context.Context, p *RunPlan) (done bool, err error
 		if err := evalworker.VerifyFiles(p.Folder); err != nil {
 			return false, err
 		}
+		defer func() { p.verified = done }()
 		switch at, err := catalog.ReachedBy(p.Folder); {
 		case err != nil:
 			return false, err
 		case at == catalog.ReachedStop && !p.Resume:
-			rs.Say("this job was stopped before it finished; continue it with: paretopress run --resume --out %s%s", jobs.ShellWord(p.Folder), rs.Catalog.DataFlag())
+			rs.Say("this job was stopped before it finished; continue it with: %s%s", catalog.Run.ResumeCommand(p.Folder), rs.Catalog.DataFlag())
 			return true, nil
 		case at == catalog.ReachedEnd && !p.Relimited && (!p.Resume || catalog.StopReason(p.Folder) == ""): // or its check is left
 			rs.Say("this job has already finished; these are its results (use a different --seed to search again)")

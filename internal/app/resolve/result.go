@@ -16,9 +16,14 @@ import (
 // Result returns the run's front, with its files verified and at the paths that this plan asks for.
 func (p RunPlan) Result() (front.Front, error) {
 	if !p.requested {
-		return catalog.ReadResult(p.Folder, evalworker.OwnedName(p.Folder))
+		p.named = evalworker.OwnedName(p.Folder)
 	}
-	return catalog.ReadResult(p.Folder, p.named)
+	if p.named != "" || !p.verified {
+		return catalog.ReadResult(p.Folder, p.named)
+	}
+	f, err := front.Read(p.Folder)
+	catalog.Absolute(&f, p.Folder)
+	return f, err
 }
 
 // Warnings returns the notes of a run, and what has gone wrong when llama.cpp ran its files.

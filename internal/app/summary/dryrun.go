@@ -33,21 +33,6 @@ type dryRunReport struct {
 	BesideJob
 }
 
-// newDryRunReport returns the report on a run. noRoom says why it does not fit on this machine, if
-// it does not.
-func newDryRunReport(p resolve.RunPlan, beside BesideJob, cost runCost, on resolve.SizeCheck, noRoom error) dryRunReport {
-	f := cost.Forecast
-	cost.BankBytes = f.Disk
-	cost.Seconds = forecastSeconds{Text: f.Text.Seconds(), Levels: f.Levels.Seconds(), Search: f.Search.Seconds(), Refine: f.Refine.Seconds(), HeldOut: f.HeldOut.Seconds()}
-	r := dryRunReport{Run: p.ID, Folder: p.Folder, Job: p.Job, Cost: cost, Notes: on.Remarks, BesideJob: beside}
-	if on.Pointless != nil && !p.Force {
-		r.Unfit = on.Pointless.Error()
-	} else if noRoom != nil {
-		r.Unfit = noRoom.Error()
-	}
-	return r
-}
-
 // printJob prints a job as its file has it, below a comment that says where it would be, and above
 // remarks on it.
 func (pr *Printer) printJob(k catalog.Kind, at catalog.Location, job any, remarks ...string) error {
@@ -62,21 +47,9 @@ func (pr *Printer) printJob(k catalog.Kind, at catalog.Location, job any, remark
 	return nil
 }
 
-// dryRunAhead prints the job and what it will take on a model that is not downloaded yet.
-func (pr *Printer) dryRunAhead(p resolve.RunPlan, beside BesideJob) error {
-	u := pr.Resolver.Ahead
-	o := pr.Resolver.Outlook(p.Job, u.Config)
-	cost := runCost{Units: len(u.Config.Matrices()), SearchTokens: p.Job.Budget, SearchMACs: searchMACs(p.Job, u.Config)}
-	cost.Forecast = forecast.Forecast{Text: o.Text, Levels: o.Levels, Disk: o.Inputs + o.Files, DiskMost: o.Inputs + o.Files}
-	r := newDryRunReport(p, beside, cost, resolve.FitsAhead(p.Job, u.Config, u.Bytes), pr.Resolver.CheckAhead(p.Job, u, o))
-	if pr.JSON {
-		r.Download, r.Memory = u.Bytes, o.Memory
-		return pr.PrintJSON(r)
-	}
-	if err := pr.printJob(catalog.Run, p.Location, submission{p.Job, beside}, r.Notes...); err != nil {
-		return err
-	}
-	pr.Printf("# ahead   %s to download; then expect %s\n", ui.Megabytes(u.Bytes), resolve.OutlookText(o))
+// printAhead prints what a run will take on a model that is not downloaded yet.
+func (pr *Printer) printAhead(r dryRunReport, o forecast.Outlook) {
+	pr.Printf("# ahead   %s to download; then expect %s\n", ui.Megabytes(r.Download), resolve.OutlookText(o))
 	if note := resolve.TextNote(o.Text); note != "" {
 		pr.Printf("# note    %s\n", note)
 	}
@@ -85,60 +58,60 @@ func (pr *Printer) dryRunAhead(p resolve.RunPlan, beside BesideJob) error {
 	}
 	pr.Printf("# note    these estimates are based on the model's tensor shapes; " +
 		"the run measures its actual speed after the download\n")
-	return nil
+}
+
+// newDryRunReport returns the report on a run, and prints the warnings about its inputs.
+func (pr *Printer) newDryRunReport(p resolve.RunPlan, e resolve.Estimate) (r dryRunReport, err error) {
+	r = dryRunReport{Run: p.ID, Folder: p.Folder, Job: p.Job, Notes: e.Sizes.Remarks}
+	r.Cost = runCost{Forecast: e.Forecast, BankBytes: e.Disk, SearchTokens: p.Job.Budget}
+	r.Cost.Seconds = forecastSeconds{e.Text.Seconds(), e.Levels.Seconds(), e.Search.Seconds(), e.Refine.Seconds(), e.HeldOut.Seconds()}
+	if e.Unfit != nil {
+		r.Unfit = e.Unfit.Error()
+	}
+	if u := pr.Resolver.Ahead; u != nil {
+		r.Download, r.Memory = e.Download, e.Shapes.Memory
+		r.Cost.Units, r.Cost.SearchMACs = len(u.Config.Matrices()), searchMACs(p.Job, u.Config)
+		return r, nil
+	}
+	if p.Searched.Plan != nil {
+		r.Notes = append(r.Notes, fmt.Sprintf("method  %v", p.Searched.Plan))
+	}
+	if !e.Measured {
+		r.Notes = append(r.Notes, "note    these estimates are based on the model's tensor shapes, and assume "+ui.Megabytes(e.Shapes.Memory)+
+			" of memory and nothing cached by earlier runs; the run measures its actual speed when it starts")
+	}
+	if note := resolve.TimeNote(p.Job.Time, e.Forecast); note != "" {
+		r.Notes = append(r.Notes, "note    "+note)
+	}
+	pr.Resolver.SayTemplate(p.Job, e.Model)
+	pr.Resolver.SayTask(p.Job.Task)
+	pr.Resolver.SayImportance(p.Job, e.Model)
+	r.Cost.Units, r.Cost.SearchMACs = len(p.Searched.Space.Units), searchMACs(p.Job, e.Model.Config())
+	r.Cost.Levels, err = bankLevels(p.Job, p.Searched.Space)
+	return r, err
 }
 
 // DryRun prints the job and its cost.
 func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJob) error {
-	var ck *model.Checkpoint
-	var err error
-	if pr.Resolver.Ahead == nil {
-		ck, err = pr.Resolver.OpenAny(ctx, p.Job.Model)
-	}
-	if pr.Resolver.Ahead != nil { // also of a run that has begun, whose model has left the cache
-		return pr.dryRunAhead(p, beside)
-	}
+	e, err := pr.Resolver.Estimate(ctx, &p)
 	if err != nil {
 		return err
 	}
-	if err := pr.Resolver.CheckLlama(ctx, p.Job, ck); err != nil {
-		return err
-	}
-	var on resolve.SizeCheck
-	if !p.Exists {
-		if on = resolve.CheckSizes(p.Job, ck, p.Searched.Space); p.Searched.Plan != nil {
-			on.Note("method  %v", p.Searched.Plan)
-		}
-	} else if p.Searched.Space, p.Searched.Target, err = space.Of(ck, p.Job); err != nil {
-		return err
-	}
-	cost, err := estimate(p.Job, ck, p.Searched.Space)
+	r, err := pr.newDryRunReport(p, e)
 	if err != nil {
 		return err
 	}
-	var shapes forecast.Outlook
-	if c := ck.Config(); c.Parameters() > resolve.MeasuredParameters && evaluator.InEngine(c) && p.Job.Evaluator != jobs.EvaluatorLlama {
-		shapes = pr.Resolver.Outlook(p.Job, c)
-	}
-	if shapes.Levels > 0 {
-		cost.Forecast = shapes.Forecast(p.Job, p.Searched.Space)
-		on.Note("note    these estimates are based on the model's tensor shapes, "+
-			"and assume %s of memory and nothing cached by earlier runs; the run measures its actual speed when it starts", ui.Megabytes(shapes.Memory))
-	} else if cost.Forecast, err = pr.Resolver.Forecast(ctx, p); err != nil {
-		return err
-	}
-	if note := resolve.TimeNote(p.Job.Time, cost.Forecast); note != "" {
-		on.Note("note    %s", note)
-	}
-	pr.Resolver.SayTemplate(p.Job, ck)
-	pr.Resolver.SayTask(p.Job.Task)
-	pr.Resolver.SayImportance(p.Job, ck)
-	r := newDryRunReport(p, beside, cost, on, resolve.CheckDisks(p.Job.Bank, cost.Forecast.Disk, p.Folder, on.Files))
+	r.BesideJob = beside
 	if pr.JSON {
 		return pr.PrintJSON(r)
 	}
 	if err := pr.printJob(catalog.Run, p.Location, submission{p.Job, beside}, r.Notes...); err != nil {
 		return err
+	}
+	ck, cost := e.Model, r.Cost
+	if ck == nil {
+		pr.printAhead(r, e.Shapes)
+		return nil
 	}
 	if r.Unfit != "" {
 		pr.Printf("# stops   %s\n", r.Unfit)
@@ -256,21 +229,20 @@ type forecastSeconds struct {
 	HeldOut float64 `json:"held_out"`
 }
 
-// estimate returns the cost of a job on a model.
-func estimate(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (runCost, error) {
-	cost := runCost{Units: len(searched.Units), SearchTokens: job.Budget, SearchMACs: searchMACs(job, ck.Config())}
+// bankLevels returns how many levels of a space a bank must hold.
+func bankLevels(job jobs.Run, searched *search.Space) (n int, err error) {
 	parsed, err := space.Levels(searched)
 	if err != nil {
-		return cost, err
+		return 0, err
 	}
 	for i, u := range searched.Units {
 		for _, l := range parsed[i] {
 			if space.FromBank(job, l) {
-				cost.Levels += len(u.Parts())
+				n += len(u.Parts())
 			}
 		}
 	}
-	return cost, nil
+	return n, nil
 }
 
 // searchMACs returns the multiply-adds for the tokens of a search.

@@ -123,7 +123,7 @@ func (pr *Printer) printNext(p resolve.RunPlan, front front.Front) {
 		pr.Printf("  paretopress report %s%s  # measures %d more baselines\n", p.ID, pr.Catalog.DataFlag(), n)
 	}
 	if more, ok := FurtherSearch(p.Job, front); ok {
-		pr.Printf("  paretopress run --resume --out %s%s%s\n", jobs.ShellWord(p.Folder), more+pr.Resolver.LimitFlags(), pr.Catalog.DataFlag())
+		pr.Printf("  %s%s%s\n", catalog.Run.ResumeCommand(p.Folder), more+pr.Resolver.LimitFlags(), pr.Catalog.DataFlag())
 	}
 	pr.Printf("  paretopress server%s\n", pr.Catalog.DataFlag())
 }
@@ -143,7 +143,7 @@ func (pr *Printer) QuickResult(p resolve.RunPlan) bool {
 		pr.Printf("note    a larger combination of the quantization types in --types would gain almost nothing, " +
 			"so a search would not improve this file\n")
 	} else {
-		pr.Printf("more    paretopress run --resume --out %s%s  # measures this file and tries to improve it\n", jobs.ShellWord(p.Folder), pr.Resolver.LimitFlags()+pr.Catalog.DataFlag())
+		pr.Printf("more    %s%s  # measures this file and tries to improve it\n", catalog.Run.ResumeCommand(p.Folder), pr.Resolver.LimitFlags()+pr.Catalog.DataFlag())
 	}
 	if pr.Verbose {
 		pr.PrintShares(front)

@@ -214,7 +214,7 @@ func (pr *Printer) PrintSubnets(p resolve.SubnetsPlan, b *launch.Backend, took t
 		return err
 	}
 	if left != "" {
-		pr.Printf("  paretopress nas --resume --out %s%s\n", jobs.ShellWord(p.Folder), pr.Catalog.DataFlag())
+		pr.Printf("  %s%s\n", catalog.Subnets.ResumeCommand(p.Folder), pr.Catalog.DataFlag())
 	}
 	if last != "" {
 		pr.Printf("  paretopress export %s %s --out %s\n", jobs.ShellWord(last), best, jobs.ShellWord(filepath.Join(p.Folder, "small.gguf")))

@@ -279,24 +279,30 @@ func roundOf(st payload.Status) float64 {
 // refineStage is like [fileStage] for refining. With a time limit, the clock says how far it is.
 func refineStage(st payload.Status, now time.Time) (at int, part float64, note string) {
 	part, counted := partOf(st.Pending)
-	from, to, does := 0.45, 0.9, "refining"
-	switch what := progressNote(st.Pending); what {
-	case payload.NoteWriting:
-		from, to, does = 0, 0.1, fileStages[stageText].does
-	case payload.NoteGradients:
-		from, to, does = 0.1, 0.45, "refining: computing gradients"
-	case payload.NoteJudging:
-		from, to, does = 0.9, 1, "refining: comparing with the unrefined model"
-	}
+	part, does := PartOfRefining(progressNote(st.Pending), part)
 	if counted == "" || len(st.Refinings) == 0 {
 		return stageRefine, 0, ""
 	}
 	mixes := float64(max(1, len(st.Files), len(st.Refinings)))
-	part = (float64(len(st.Refinings)-1) + from + (to-from)*part) / mixes
+	part = (float64(len(st.Refinings)-1) + part) / mixes
 	if st.Time > 0 && !st.Search.Started.IsZero() {
 		part = now.Sub(st.Search.Started).Seconds() / st.Time.Seconds()
 	}
 	return stageRefine, min(1, part), does + counted
+}
+
+// PartOfRefining returns the completed fraction of one refinement and a description, given the note
+// and the completed fraction of its current pass. Each of its four passes counts from zero.
+func PartOfRefining(note string, part float64) (whole float64, does string) {
+	switch note {
+	case payload.NoteWriting:
+		return 0.1 * part, fileStages[stageText].does
+	case payload.NoteGradients:
+		return 0.1 + 0.35*part, "refining: computing gradients"
+	case payload.NoteJudging:
+		return 0.9 + 0.1*part, "refining: comparing with the unrefined model"
+	}
+	return 0.45 + 0.45*part, "refining"
 }
 
 // sayRefinings says once on how much text an answer is refined, and what has come of it.
