@@ -1,0 +1,13 @@
+package tokenizer
+
+import "strings"
+
+// EncodeWord returns the tokens of a piece of text by applying only the merges. Unlike
+// [Tokenizer.Encode], it adds no leading space, and the piece may begin or end within a character.
+func (t *Tokenizer) EncodeWord(piece []byte) []int32 {
+	word := string(piece)
+	if t.bpe.chars {
+		word = strings.ReplaceAll(word, " ", spmSpace)
+	}
+	return t.bpe.encode(nil, word, new(merger))
+}
