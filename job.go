@@ -63,6 +63,12 @@ type Job struct {
 	ContextLength int
 	// Seed determines all random choices. A job with a different seed is a separate run.
 	Seed uint64
+	// Languages prunes the vocabulary to the scripts of these languages, such as "en" and "de". Other
+	// languages then need more tokens and get worse.
+	Languages []string
+	// VocabularyFrom prunes the vocabulary to the tokens that these text files or directories need,
+	// with a margin. Their names must not contain commas.
+	VocabularyFrom []string
 }
 
 // typedSettings returns the fields that are not zero, by their keys in a job file.
@@ -74,6 +80,7 @@ func (j Job) typedSettings() map[string]string {
 	settings := map[string]string{
 		"model": j.Model, "deployable": string(j.Runtime),
 		"size": commaList(j.Size, sizes), "text": commaList(j.Text, j.Texts),
+		"languages": commaList("", j.Languages), "vocabulary-from": commaList("", j.VocabularyFrom),
 	}
 	if j.Time != 0 {
 		settings["time"] = j.Time.String()

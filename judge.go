@@ -6,6 +6,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/check"
+	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/filecheck"
@@ -32,6 +33,8 @@ type Score struct {
 	Tokens int64           // the number of tokens that were scored
 	NLL    objective.Mean  // the negative log-likelihood
 	KL     *objective.Mean // the KL divergence from the teacher, or nil without a teacher
+	// Vocabulary is set if the model has only some of the teacher's tokens. KL is then over those.
+	Vocabulary *evaluator.VocabularyLoss
 }
 
 // Evaluate scores a model on a text, like the command "paretopress eval". For a GGUF file it
@@ -59,7 +62,7 @@ func Evaluate(ctx context.Context, e Evaluation, o Options) (_ Score, err error)
 	if res.Note != "" {
 		rs.Say("warning %s", res.Note)
 	}
-	return Score{Tokens: res.Tokens, NLL: res.NLL, KL: res.KL}, err
+	return Score{Tokens: res.Tokens, NLL: res.NLL, KL: res.KL, Vocabulary: res.Vocabulary}, err
 }
 
 // Checking says which files to compare with their original model.

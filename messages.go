@@ -33,6 +33,7 @@ func (j Job) fieldNames() fieldNames {
 		"model": "Job.Model", "size": "Job.Size", "text": "Job.Text", "quick": "Job.Quick", "time": "Job.Time",
 		"no-check": "Job.NoCheck", "force": "Job.Force", "deployable": "Job.Runtime", "memory": "Job.Memory",
 		"context": "Job.ContextLength", "seed": "Job.Seed",
+		"languages": "Job.Languages", "vocabulary-from": "Job.VocabularyFrom",
 	}
 	if len(j.Sizes) > 0 {
 		names["size"] = "Job.Sizes"

@@ -52,10 +52,14 @@ func Remove(ctx context.Context, r Removal, o Options) (err error) {
 		return err
 	}
 	bank, _ := rundir.BankDir(folder) // A run that was canceled early has none.
+	copies := rs.Catalog.PrunedCopiesOf(folder)
 	if err := catalog.Run.RemoveFiles(folder, r.Files); err != nil {
 		return err
 	}
 	if err := rs.Catalog.Unregister(id); err != nil {
+		return err
+	}
+	if _, err := rs.Catalog.RemovePrunedCopies(copies); err != nil {
 		return err
 	}
 	if _, err := durable.RemoveIfEmpty(folder); err != nil || !r.Bank {

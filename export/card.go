@@ -88,6 +88,9 @@ func (c Card) Markdown() []byte {
 	if strings.HasPrefix(c.Format, "GGUF") { // only a folder gets the licence files
 		c.Origin = c.Origin.Detached()
 	}
+	if r := c.Origin.pruned; r != nil { // The pruned copy is only an intermediate step.
+		c.Base, c.Digest = strings.ReplaceAll(c.Base, r.Suffix(), ""), r.Digest
+	}
 	b.Write(c.Origin.metadata(c.Format, c.Tuned))
 	fmt.Fprintf(&b, "# %s\n\n", plain(c.Title))
 	b.WriteString("| | |\n|---|---|\n")
@@ -109,6 +112,9 @@ func (c Card) Markdown() []byte {
 	}
 	if c.Check != "" {
 		row("read back", c.Check)
+	}
+	if c.Origin.Vocabulary != "" {
+		fmt.Fprintf(&b, "\n%s\n", plain(c.Origin.Vocabulary))
 	}
 	for _, n := range c.Notes {
 		fmt.Fprintf(&b, "\n%s\n", strings.ReplaceAll(n, "<", "\\<"))

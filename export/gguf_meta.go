@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/paretopress/paretopress/internal/vocab"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/model/gguf"
 	"github.com/paretopress/paretopress/model/tokenizer"
@@ -123,6 +124,7 @@ func (f *file) convertKeys(ck *model.Checkpoint, name string) error {
 		return fmt.Errorf("export: this tokenizer can be exported in a Hugging Face checkpoint, but not in a GGUF file: %w", err)
 	}
 	v.WriteGGUF(&f.meta)
+	vocab.RecordOf(ck).WriteGGUF(&f.meta)
 	g, err := ck.Generation()
 	if err != nil {
 		return err

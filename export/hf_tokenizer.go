@@ -2,6 +2,7 @@ package export
 
 import (
 	"github.com/paretopress/paretopress/internal/ordered"
+	"github.com/paretopress/paretopress/internal/vocab"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -28,6 +29,7 @@ func (e *hfExport) ggufTokenizer(config *ordered.Object, files map[string][]byte
 			config.Set(token.key, token.id)
 		}
 	}
+	vocab.RecordOf(e.ck).WriteConfig(config)
 	g, err := e.ck.Generation()
 	if err != nil {
 		return err

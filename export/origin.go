@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/paretopress/paretopress/internal/vocab"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -26,6 +27,10 @@ type Origin struct {
 	// LicenseOnHub says that a card on the hub has License although [HubLicenses] does not know it:
 	// the hub's list grows.
 	LicenseOnHub bool `json:"license_on_hub,omitempty"`
+
+	// Vocabulary is a paragraph on what was pruned from the vocabulary.
+	Vocabulary string `json:"vocabulary,omitempty"`
+	pruned     *vocab.Record
 }
 
 // words is a list in a card's metadata, which may be a single word there.
@@ -58,6 +63,16 @@ var hubRef = regexp.MustCompile(`^(?:hf:|https://huggingface\.co/)([A-Za-z0-9][\
 // OriginOf reads the card and the metadata of a model. ref is the reference that the user gave to
 // it.
 func OriginOf(ck *model.Checkpoint, ref string) Origin {
+	o := statedOrigin(ck, ref)
+	if r := vocab.RecordOf(ck); r != nil {
+		o.BaseModel, o.Languages, o.Vocabulary = cmp.Or(o.BaseModel, r.BaseModel), r.Languages, r.Paragraph()
+		o.pruned = r
+	}
+	return o
+}
+
+// statedOrigin returns what the makers of a model say about it.
+func statedOrigin(ck *model.Checkpoint, ref string) Origin {
 	card, _ := ck.ReadFile("README.md") // there may be none, and a GGUF file has none
 	o := OriginOfCard(card, ref)
 	meta := ck.Metadata()

@@ -22,5 +22,7 @@
 //
 // A level such as sparsegpt-2:4 keeps 2 of every 4 consecutive weights of a row, with any method.
 //
+// [Vocabulary] removes tokens from a whole model, before any matrix is calibrated.
+//
 // Build accepts any finite matrix; which modules to prune is the caller's decision.
 package prune

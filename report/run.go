@@ -36,6 +36,8 @@ type Run struct {
 	Starts []Start `json:"starts,omitempty"`
 	// Inputs are names and values, such as digests, of what the results depend on.
 	Inputs [][2]string `json:"inputs"`
+	// Vocabulary is a paragraph on what the run has pruned from the vocabulary.
+	Vocabulary string `json:"vocabulary,omitempty"`
 }
 
 // File is a file or folder that a run writes, with the model in it.

@@ -12,6 +12,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/vocab"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/model/tokenizer"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -47,6 +48,10 @@ const (
 
 // Original is a model that has answered, with what files are compared with.
 type Original struct {
+	checkpoint *model.Checkpoint
+	untaught   bool                      // The runtime keeps the predictions of a model with another vocabulary.
+	loss       *evaluator.VocabularyLoss // nil unless checkpoint is a pruned copy of the original
+
 	runtime evaluator.Runtime
 	options Options
 	config  model.Config
@@ -78,7 +83,7 @@ func Prepare(ck *model.Checkpoint, o Options) (*Original, error) {
 		return nil, err
 	}
 	t := f.template(false)
-	m := &Original{options: o, config: ck.Config(), format: f, chat: t != nil && t.broken == nil, limit: o.MaxTokens}
+	m := &Original{checkpoint: ck, options: o, config: ck.Config(), format: f, chat: t != nil && t.broken == nil, limit: o.MaxTokens}
 	switch {
 	case m.limit > 0:
 	case !m.chat:
@@ -137,10 +142,10 @@ func (m *Original) room(prompt []int32, n int) int {
 }
 
 // Fits returns an error that matches [fault.ErrJob] unless a file can be a version of the model.
-// Their embeddings may differ by rows that only pad them.
+// Their embeddings may differ by rows that only pad them, and the file may have a pruned vocabulary.
 func (m *Original) Fits(file *model.Checkpoint) error {
 	c := file.Config()
-	fits := c.Vocab == m.config.Vocab
+	fits := c.Vocab == m.config.Vocab || vocab.Match(m.checkpoint, file) != nil
 	if v, err := file.Vocabulary(); err == nil && !fits {
 		common := min(c.Vocab, m.config.Vocab)
 		fits = pads(v, common) && pads(m.format.vocabulary, common)
@@ -207,6 +212,12 @@ func (m *Original) Run(ctx context.Context, rt evaluator.Runtime, ck *model.Chec
 // Compare loads a file in place of the model before and compares it with the original, which must
 // have been run.
 func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report payload.Reporter) (Result, error) {
+	if kept := vocab.Match(m.checkpoint, file); kept != nil {
+		return m.comparePruned(ctx, file, kept, report)
+	}
+	if err := m.teachAgain(ctx, report); err != nil {
+		return Result{}, err
+	}
 	r := Result{Runtime: m.runtime.String(), Bytes: file.FileBytes(), Chat: m.chat, Notes: slices.Clone(m.notes), NotTested: slices.Clone(m.untested), Problems: []Problem{}}
 	if err := m.Fits(file); err != nil {
 		return r, err
@@ -263,6 +274,7 @@ func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report p
 		return r, err
 	}
 	r.Short, r.Long, err = m.passages.compare(ctx, m.runtime, m.noise, counter(report, "tokens", m.passages.tokens(), "scoring the evaluation text"))
+	r.addLoss(m.loss)
 	r.judge(cmp.Or(m.options.MaxKL, DefaultMaxKL))
 	return r, err
 }

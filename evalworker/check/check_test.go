@@ -380,7 +380,7 @@ func TestPadding(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = withoutStop.Close() }()
-	if err := (&Original{config: padded.Config(), format: f}).Fits(withoutStop); !errors.Is(err, fault.ErrJob) {
+	if err := (&Original{checkpoint: padded, config: padded.Config(), format: f}).Fits(withoutStop); !errors.Is(err, fault.ErrJob) {
 		t.Errorf("a file that has lost a token: %v", err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/objective"
 )
@@ -47,6 +48,9 @@ type passages struct {
 // calibrates or searches on. long is the longest context to measure at, in tokens.
 func passagesOf(ck *model.Checkpoint, name string, long int) (p passages, err error) {
 	text, err := corpus.ReadFirst(name, max(long, textWindows*shortContext))
+	if err == nil && jobs.IsGeneralText(name) {
+		text, err = text.InKeptLanguages(ck)
+	}
 	if err != nil {
 		return p, err
 	}

@@ -57,6 +57,9 @@ func (r Result) Lines() (lines [][2]string) {
 	if d := r.Long; d != nil {
 		add("", "%s at %d tokens of context; the same tokens have %.4f at %d%s", d.KL.Text(4), d.Context, d.AtShort.Value, r.Short.Context, d.noiseText())
 	}
+	if r.Vocabulary != nil {
+		add("vocab", "%v", r.Vocabulary)
+	}
 	for _, p := range r.Problems {
 		add(LabelProblem, "%s; prompt %s: %q", p.Text, p.Name, shortened(p.Prompt))
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/objective"
 )
@@ -40,6 +41,8 @@ type Result struct {
 	Long   *Divergence `json:"long_context,omitempty"`
 	Task   *task.Flips `json:"task,omitempty"`
 	Drafts *Drafts     `json:"drafts,omitempty"`
+	// Vocabulary is set if the file has only some of the original's tokens.
+	Vocabulary *evaluator.VocabularyLoss `json:"vocabulary,omitempty"`
 
 	Problems []Problem  `json:"problems"` // faults first
 	Notes    []string   `json:"notes,omitempty"`
@@ -163,7 +166,7 @@ func (r *Result) judge(maxKL float64) {
 		r.Verdict = fmt.Sprintf("writes %.1f times as much as the original", r.Length.Value)
 	case r.losesTask():
 		r.Verdict = fmt.Sprintf("answers worse than the original: it loses %d of %d questions and gains %d", r.Task.Lost, r.Task.Questions, r.Task.Gained)
-	case r.Short != nil && r.Short.KL.Value >= objective.Noticeable: // 20 prompts prove little
+	case r.Short != nil && r.Vocabulary.Plus(r.Short.KL.Value) >= objective.Noticeable: // 20 prompts prove little
 		r.Passed, r.Verdict = true, fmt.Sprintf("is %s, and picks a different token at %.0f %% of the positions in the original's answers", r.Short.Words, r.departed())
 	case all.worse > 0:
 		r.Passed, r.Verdict = true, fmt.Sprintf("answers about as the original does: %d of %d answers went wrong only in the file, %d only in the original", all.worse, r.Prompts, all.better)

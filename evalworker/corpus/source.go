@@ -290,6 +290,9 @@ func (r Reading) ForRun(ck *model.Checkpoint, job jobs.Run) (s Split, text, held
 	if text, err = r.Read(job.Text, job.TextDigest); err != nil {
 		return s, text, heldOut, err
 	}
+	if text, err = text.InKeptLanguages(ck); err != nil {
+		return s, text, heldOut, err
+	}
 	all, err := text.Cut(ck, job.SeqLen, job.MaxWindows)
 	if err != nil {
 		return s, text, heldOut, err

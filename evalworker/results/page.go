@@ -121,6 +121,7 @@ func page(r *rundir.Run, front front.Front) (report.Run, error) {
 		return out, err
 	}
 	out.Units, out.Inputs = resultUnits(r), dependencies(r)
+	out.Vocabulary = vocabularyParagraph(r.Folder, r.Job)
 	if r.Job.Deployable == jobs.DeployableMLX {
 		out.PresetsOf = "MLX"
 	}

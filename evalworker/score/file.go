@@ -70,7 +70,8 @@ func scoreFile(ctx context.Context, h *host.Host, in Input, report payload.Repor
 	out.setText(score, true)
 	out.FileBytes, out.Evaluator = all[1].FileBytes(), s.Computes()
 	out.Bytes = out.FileBytes
-	return out, nil
+	out.Vocabulary, err = in.vocabularyLoss(ctx, h, windows)
+	return out, err
 }
 
 // foreignMatrix returns the name of a matrix of a file that its original does not have, or "". The

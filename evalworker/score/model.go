@@ -55,6 +55,8 @@ type Input struct {
 	asLlamaCpp bool // it rounds inputs: see [rundir.Prepared.AsLlamaCpp]
 	bytes      int64
 	bits       float64
+
+	unpruned string // the model of which Teacher, or else Model, is a copy with a pruned vocabulary
 }
 
 // Result holds the scores of one model on a text and a task.
@@ -76,6 +78,8 @@ type Result struct {
 	Evaluator string // what computed, if not the engine, with its version and device
 
 	RoundedInputs bool // the engine has rounded inputs as llama.cpp does, see [Input.ExactInputs]
+
+	Vocabulary *evaluator.VocabularyLoss // nil unless the model has only some of the original's tokens
 }
 
 // setText sets the scores on the text, with those beside a teacher if kl is set.
@@ -91,6 +95,9 @@ func (r *Result) setText(s rundir.Score, kl bool) {
 func Model(ctx context.Context, h *host.Host, in Input, report payload.Reporter) (Result, error) {
 	var out Result
 	if in.Teacher != "" {
+		if out, err := acrossVocabularies(ctx, h, in, report); !errors.Is(err, errSameVocabulary) {
+			return out, err
+		}
 		if out, err := scoreFile(ctx, h, in, report); !errors.Is(err, errEngineCompares) {
 			return out, err
 		}
@@ -167,6 +174,9 @@ func Model(ctx context.Context, h *host.Host, in Input, report payload.Reporter)
 			return out, err
 		}
 		out.setText(score, kl)
+		if out.Vocabulary, err = in.vocabularyLoss(ctx, h, windows); err != nil {
+			return out, err
+		}
 	}
 	if len(questions) > 0 {
 		reading := corpus.Latest

@@ -34,6 +34,9 @@ func Beside(ctx context.Context, h *host.Host, folder, path string, report paylo
 	if evaluator.InEngine(file.Config()) {
 		return Model(ctx, h, in, report)
 	}
+	if out, err := acrossVocabularies(ctx, h, in, report); !errors.Is(err, errSameVocabulary) {
+		return out, err
+	}
 	s, err := h.Acquire(ctx, evaluator.Key{Ref: in.Teacher, Numerics: evaluator.MustParseNumerics(in.Numerics), Evaluator: llama.Name})
 	if err != nil {
 		return out, err

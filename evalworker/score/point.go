@@ -120,6 +120,9 @@ func OfRun(folder, point string, in Input) (Input, error) {
 	in.Model, in.Teacher, in.Numerics, in.SeqLen = r.Job.Model, r.Job.Teacher, cmp.Or(in.Numerics, r.Prepared.Numerics), r.Prepared.SeqLen
 	in.bytes, in.bits, in.asBytes = m.Bytes, m.Bits, r.Prepared.Reading == corpus.AsBytes
 	in.asLlamaCpp = r.Prepared.AsLlamaCpp
+	if r.Job.Original() == r.Job.PrunedFrom {
+		in.unpruned = r.Job.PrunedFrom
+	}
 	in.Config = filepath.Join(folder, filepath.FromSlash(m.Config))
 	if p.Refining != nil {
 		in.Bank = r.RefinedDir(p.Refining.Bank)

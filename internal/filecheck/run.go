@@ -27,8 +27,14 @@ import (
 // has the run directory. o.Llama must be set. Notes and warnings are part of the result.
 func Run(ctx context.Context, o evaluator.Options, in payload.CheckFilesInput, report payload.Reporter) (out payload.Checked, err error) {
 	job, err := jobs.ReadRun(in.Folder)
-	if err != nil || !job.Runtime().Presets {
+	if err != nil {
 		return out, err
+	}
+	if err := measureVocabulary(ctx, o, in.Folder, job, report); err != nil {
+		out.Notes = append(out.Notes, "warning the probability of the removed tokens was not measured: "+fault.OneLine(err))
+	}
+	if !job.Runtime().Presets {
+		return out, ctx.Err()
 	}
 	f, err := front.Read(in.Folder)
 	if err != nil {
@@ -108,7 +114,7 @@ func (c Checker) checkAnswers(ctx context.Context, folder string, job jobs.Run, 
 	if err != nil || len(paths) == 0 {
 		return
 	}
-	original := cmp.Or(job.Teacher, job.Model)
+	original := job.Original()
 	ck, err := c.Open(ctx, original)
 	if err != nil {
 		return

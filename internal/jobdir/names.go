@@ -70,6 +70,7 @@ const (
 	Report      = "report.html"       // derived: the result as a page
 	Checks      = "checks.json"       // how the exported files answer, by the ids of their models
 	Timings     = "timings.json"      // how fast they ran at the end of the run, by the same ids
+	Vocabulary  = "pruning-loss.json" // what pruning the vocabulary costs
 	Files       = "files.json"        // the model that each exported file was written from
 )
 
@@ -134,6 +135,7 @@ var table = []entry{
 	{name: Configs, in: Run, traits: Replaced, files: byDigest},
 	{name: Files, in: Run, traits: Replaced},
 	{name: Checks, in: Run, traits: Replaced},
+	{name: Vocabulary, in: Run, traits: Replaced},
 	{name: Timings, in: Run, traits: Replaced},
 	{name: Heal + "/*", in: Run, job: Training},
 	{name: Heal, in: Run, traits: Replaced, files: byDigest},

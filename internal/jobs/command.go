@@ -13,6 +13,7 @@ import (
 // work has equal keys. Digests of the model and the texts are in it where the job has them.
 func (j Run) Key() ([]byte, error) {
 	j.Workers, j.Bank, j.KnownAs, j.FitnessLimit = 0, "", "", 0
+	j.PrunedFrom = ""   // VocabularyDigest stands for its content.
 	if j.Memory != "" { // which the target follows from
 		j.Target = ""
 	}
@@ -25,7 +26,7 @@ func (j Run) CommandLine() (string, error) {
 	for _, in := range j.Inputs() {
 		*in.Digest = ""
 	}
-	key, err := j.Key()
+	key, err := j.Unpruned().Key()
 	if err != nil {
 		return "", err
 	}

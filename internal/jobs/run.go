@@ -94,6 +94,13 @@ type Run struct {
 	// Imatrix is an importance file of llama.cpp, which takes the place of calibration: levels of
 	// method imatrix are built from it.
 	Imatrix string `json:"imatrix,omitempty" yaml:"imatrix,omitempty"`
+	// Languages and VocabularyFrom prune the vocabulary to the scripts of some languages, and to the
+	// tokens that some texts need. Once the job is complete, Model is the pruned copy, PrunedFrom is
+	// the model that the user named, and VocabularyDigest identifies the copy.
+	Languages        []string `json:"languages,omitempty" yaml:"languages,omitempty,flow"`
+	VocabularyFrom   string   `json:"vocabulary-from,omitempty" yaml:"vocabulary-from,omitempty"`
+	PrunedFrom       string   `json:"pruned-from,omitempty" yaml:"pruned-from,omitempty"`
+	VocabularyDigest string   `json:"vocabulary-digest,omitempty" yaml:"vocabulary-digest,omitempty"`
 	// SeqLen is the number of tokens per window.
 	SeqLen int `json:"seq-len" yaml:"seq-len"`
 	// MaxWindows is the maximum number of windows of the text to use; 0 means all.
@@ -389,7 +396,7 @@ func validateText(model string, seqLen, maxWindows int) error {
 // Validate returns the first error in a job whose defaults are set. The error names the flag, which
 // is also the key in job.yaml. Validate reads no files.
 func (j Run) Validate() error {
-	if err := validateText(j.Model, j.SeqLen, j.MaxWindows); err != nil {
+	if err := cmp.Or(validateText(j.Model, j.SeqLen, j.MaxWindows), j.ValidateLanguages()); err != nil {
 		return err
 	}
 	switch {

@@ -103,7 +103,7 @@ func (c Cut) Digest() (string, error) {
 		parts = append(parts, []byte(name), data)
 		err = errors.Join(err, unread)
 	}
-	return durable.Digest(parts...), err
+	return durable.Digest(parts...)[:16], err
 }
 
 // Path returns the path of the pruned model with the given name in a directory.

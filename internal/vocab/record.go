@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/internal/ordered"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/model/gguf"
@@ -42,6 +43,16 @@ func RecordOf(ck *model.Checkpoint) *Record {
 		return nil
 	}
 	return r
+}
+
+// RecordAt is [RecordOf] for the model at a path. It returns nil if that cannot be opened.
+func RecordAt(path string) *Record {
+	ck, err := model.OpenAny(path)
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = ck.Close() }() // opened for reading only
+	return RecordOf(ck)
 }
 
 // WriteGGUF adds the record to the metadata of a file. A nil record adds nothing.
@@ -87,7 +98,7 @@ func (r *Record) Notes() []string {
 	}
 	return []string{
 		fmt.Sprintf("the vocabulary is pruned from %d to %d tokens for %s, which saves %s of the original's weights; "+
-			"%s now need more tokens and get worse", r.Before, r.After, purpose, sizeText(r.Saved), others),
+			"%s now need more tokens and get worse", r.Before, r.After, purpose, machine.SizeText(r.Saved), others),
 		"token ids have changed, so " + misfits,
 	}
 }
@@ -98,11 +109,4 @@ func (r *Record) Paragraph() (text string) {
 		text += strings.ToUpper(note[:1]) + note[1:] + ". "
 	}
 	return text + "KL divergences are measured over the kept tokens."
-}
-
-func sizeText(bytes int64) string {
-	if bytes < 1e6 {
-		return fmt.Sprintf("%.1f kB", float64(bytes)/1e3)
-	}
-	return fmt.Sprintf("%.1f MB", float64(bytes)/1e6)
 }

@@ -34,7 +34,7 @@ func Texts(ck *model.Checkpoint) ([]string, error) {
 var (
 	paddingName = regexp.MustCompile(`^\[PAD\d+\]$`)
 	// markerName matches tokens that runtimes may look up by name, whatever type a file gives them.
-	markerName = regexp.MustCompile(`^<.{2,}>$|^\[[A-Z_/]+\]$`)
+	markerName = regexp.MustCompile(`^<.+>$|^\[[A-Z_/]+\]$`)
 )
 
 func isPadding(t tokenizer.Token) bool { return t.Text == "" || paddingName.MatchString(t.Text) }

@@ -347,7 +347,8 @@ function summary() {
   const found = models.filter(m => !m.kinds), [smallest, biggest] = d3.extent(found, m => m.bytes);
   return (found.length === 1 ? "A compressed model" : `${found.length} compressed models`) +
     (size(smallest) !== size(biggest) ? ` from ${size(smallest)} to ${size(biggest)}` : ` of ${size(smallest)}`) +
-    `; ${[...new Set(runs.map(run => `the ${run.dense_name ?? "original"} takes ${size(run.dense_bytes)}`))].join(", ")}.` + (runs.some(run => run.partial) ? " A run has not finished." : "");
+    `; ${[...new Set(runs.map(run => `the ${run.dense_name ?? "original"} takes ${size(run.dense_bytes)}`))].join(", ")}.` + (runs.some(run => run.partial) ? " A run has not finished." : "") +
+    [...new Set(runs.map(run => run.vocabulary ? ` ${run.vocabulary}` : ""))].join("");
 }
 
 drawChecks();

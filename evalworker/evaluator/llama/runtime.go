@@ -215,3 +215,9 @@ func (r *fileRuntime) KL(ctx context.Context, p evaluator.Passage) ([]float64, e
 	s, err := r.score(ctx, p, true, 0)
 	return s.KL, err
 }
+
+// TokenNLL returns the NLL of each token of a window after the first.
+func (r *fileRuntime) TokenNLL(ctx context.Context, window []int32) ([]float64, error) {
+	s, err := r.score(ctx, evaluator.Passage{Tokens: window, From: 1}, false, 0)
+	return s.NLL, err
+}

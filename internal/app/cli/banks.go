@@ -145,7 +145,8 @@ banks cannot be rebuilt, so they are removed only if you name them.`,
 		},
 		RunE: func(_ *cobra.Command, args []string) error { return s.removeBanks(args) },
 	}
-	cmd.Flags().BoolVar(&unused, "unused", false, "remove all banks that no unfinished run needs, except imported ones")
+	cmd.Flags().BoolVar(&unused, "unused", false, "remove all banks that no unfinished run needs, except imported ones, "+
+		"and the models with a pruned vocabulary that no run uses")
 	return cmd
 }
 
@@ -174,6 +175,11 @@ func (s *session) removeBanks(names []string) error {
 		remove = append(remove, found[0])
 	}
 	var freed int64
+	if len(names) == 0 {
+		if freed, err = s.catalog.RemovePrunedCopies(s.catalog.PrunedCopies()); err != nil {
+			return err
+		}
+	}
 	var runs []string
 	for _, b := range remove {
 		if err := durable.RemoveAll(b.Bank); err != nil {

@@ -10,7 +10,6 @@ import (
 	"github.com/paretopress/paretopress/evalworker/check"
 	questions "github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/app/catalog"
-	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -80,7 +79,7 @@ func (s *session) check(ctx context.Context, args []string, cf filecheck.Options
 		return err
 	}
 	if run != nil && cf.Teacher == "" {
-		if err := resolve.MissingModel(run.job); err != nil {
+		if err := s.resolver.FindModel(ctx, run.folder, ""); err != nil {
 			return err
 		}
 		cf.Teacher = run.original()

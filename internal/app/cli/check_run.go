@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"path/filepath"
 	"slices"
 
@@ -18,7 +17,7 @@ type checkedRun struct {
 }
 
 // original returns the model that the run's files are to be close to.
-func (r checkedRun) original() string { return cmp.Or(r.job.Teacher, r.job.Model) }
+func (r checkedRun) original() string { return r.job.Original() }
 
 // checkedRun returns the files that the arguments of check name, and their run if they name one or
 // lie in its folder. Files of no run need a teacher.

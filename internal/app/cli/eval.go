@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/score"
 	questions "github.com/paretopress/paretopress/evalworker/task"
@@ -124,6 +125,8 @@ type evalReport struct {
 	PeakRSSBytes  int64            `json:"peak_rss_bytes"`
 	Kernel        string           `json:"kernel"`
 	RoundedInputs bool             `json:"rounded_inputs,omitempty"` // as llama.cpp does on a CPU
+
+	Vocabulary *evaluator.VocabularyLoss `json:"vocabulary,omitempty"`
 }
 
 // textReport is the part of the result of eval that is about the text.
@@ -159,6 +162,7 @@ func (s *session) eval(ctx context.Context, in score.Input, shorten bool) error 
 		s.Say("warning %s", res.Note)
 	}
 	r := evalReport{Task: res.Task, DenseTask: res.Dense, Flips: res.Flips, Bytes: res.Bytes, BitsPerWeight: res.Bits, PeakRSSBytes: peakRSS(), Kernel: cmp.Or(res.Evaluator, kernel.Active()), RoundedInputs: res.RoundedInputs}
+	r.Vocabulary = res.Vocabulary
 	if in.Config == "" && in.Delta == "" { // not what it would take in 16 bits
 		r.Bytes, r.BitsPerWeight = res.FileBytes, 0
 	}
@@ -185,7 +189,7 @@ func (s *session) printEval(r evalReport, teacher string) error {
 	if r.textReport != nil {
 		s.Printf("tokens  %d\nnll     %s nats per token (perplexity %.3f)\n", r.Tokens, ui.WithError(r.NLL, r.NLLErr), r.PPL)
 		if r.KL != nil {
-			s.Printf("kl      %s nats per token from %s: %s\n", ui.WithError(*r.KL, *r.KLErr), teacher, objective.Closeness(*r.KL))
+			s.Printf("kl      %s nats per token from %s: %s\n", ui.WithError(*r.KL, *r.KLErr), teacher, objective.Closeness(r.Vocabulary.Plus(*r.KL)))
 			if r.PerToken != nil {
 				s.Printf("        %s\n", ui.PerToken(*r.PerToken))
 			}
@@ -193,6 +197,9 @@ func (s *session) printEval(r evalReport, teacher string) error {
 				s.Printf("        with activations quantized as llama.cpp does on a CPU; --exact-inputs evaluates only the weights\n")
 			}
 		}
+	}
+	if r.Vocabulary != nil {
+		s.Printf("vocab   %v\n", r.Vocabulary)
 	}
 	if t := r.Task; t != nil {
 		s.Printf("task    accuracy %s on %d questions, %.3f by chance\n", t.Accuracy.Text(3), t.Questions, t.Chance)

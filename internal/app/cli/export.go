@@ -16,12 +16,14 @@ import (
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/vocab"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 func (s *session) exportCommand() *cobra.Command {
 	in, split, card, importance := evalworker.ExportInput{}, "", "", ""
+	var vocabulary jobs.Run
 	cmd := &cobra.Command{
 		Use:   "export (RUN [POINT] | MODEL [--config FILE])",
 		Short: "Write a compressed model as a GGUF file, Hugging Face checkpoint or MLX model",
@@ -64,7 +66,7 @@ from the run's calibration data.`,
 					return fault.BadSetting("split", "%w", err)
 				}
 			}
-			if s.launcher.Brought.File != "" {
+			if s.launcher.Brought.File != "" && !vocabulary.PrunesVocabulary() {
 				return s.exportBrought(in)
 			}
 			if args, err = s.subject(cmd, args, &in.Model); err != nil {
@@ -80,15 +82,15 @@ from the run's calibration data.`,
 			}
 			switch {
 			case len(args) > 0:
-				if in.Folder, err = s.pointOf(cmd, args); err != nil {
+				if in.Folder, err = s.pointOf(cmd, args, "languages", "vocabulary-from"); err != nil {
 					return err
 				}
 				in.Point, in.Model = args[1], ""
-				return s.launcher.WithLevels(cmd.Context(), in.Folder, in.Point, func() error { return s.export(cmd.Context(), in) })
+				return s.launcher.WithLevels(cmd.Context(), in.Folder, in.Point, func() error { return s.export(cmd.Context(), in, vocabulary) })
 			case in.Model == "":
 				return fault.Usage("nothing to export: give a run, or a model with --model")
 			}
-			return s.export(cmd.Context(), in)
+			return s.export(cmd.Context(), in, vocabulary)
 		},
 	}
 	f := cmd.Flags()
@@ -124,6 +126,7 @@ from the run's calibration data.`,
 		"ranked by their contribution on --text or by --importance-from, and all other tensors are copied "+
 		"(default: all)")
 	f.StringVar(&in.Imatrix, "importance-from", "", "importance matrix `file` in GGUF format that ranks the experts for --experts")
+	vocabularyFlags(f, &vocabulary)
 	f.StringVar(&split, "split", "", "split a GGUF file into parts of at most this `size`, such as 4GB; give "+
 		"llama.cpp the first part (default: do not split)")
 	f.StringVar(&card, "card", "", "set to none to skip the model card (default: write it next to the file, or as "+
@@ -143,7 +146,7 @@ from the run's calibration data.`,
 // extensions are the endings of exported files by their format.
 var extensions = map[string]string{evalworker.FormatGGUF: ".gguf", evalworker.FormatRecipe: ".yaml", evalworker.FormatEvoPress: ".txt"}
 
-func (s *session) export(ctx context.Context, in evalworker.ExportInput) error {
+func (s *session) export(ctx context.Context, in evalworker.ExportInput, vocabulary jobs.Run) error {
 	model, what := jobs.Run{Model: in.Model}.ModelName(), ""
 	if in.Config != "" {
 		what = strings.TrimSuffix(filepath.Base(in.Config), filepath.Ext(in.Config))
@@ -195,6 +198,9 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput) error {
 	if err := resolve.CheckScoring(score.Input{Text: in.Text, Config: in.Config, Bank: in.Bank, Numerics: in.Numerics, SeqLen: in.SeqLen}); err != nil {
 		return err
 	}
+	if vocabulary.PrunesVocabulary() {
+		return s.exportPruned(ctx, in, vocabulary)
+	}
 	in.Bank = s.resolver.FindBank(in.Bank)
 	if extension, ok := extensions[in.Format]; ok {
 		in.Out = fileIn(in.Out, exportName(model, what)+extension)
@@ -228,6 +234,7 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput) error {
 	if err != nil {
 		return err
 	}
+	res.Notes = append(res.Notes, vocab.RecordAt(res.Path).Notes()...)
 	if s.JSON {
 		return s.PrintJSON(res)
 	}

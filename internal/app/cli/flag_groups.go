@@ -25,6 +25,7 @@ var (
 	jobGroup     = flagGroup{"Output and job control", "out name file resume dry-run no-check verbose"}
 	computeGroup = flagGroup{"Compute and resources", "evaluator llama numerics workers threads max-memory cache-memory"}
 	serverGroup  = flagGroup{"Servers and multiple machines", "detach store team weight port ui-port"}
+	vocabGroup   = flagGroup{"Vocabulary pruning", "languages vocabulary-from"}
 	helpGroup    = flagGroup{"Help", "help " + helpAll}
 )
 
@@ -35,6 +36,7 @@ var runGroups = []flagGroup{
 	{"Calibration and evaluation data", "text held-out-text task imatrix calibration-tokens calibrate seq-len max-windows"},
 	{"Search and refinement", "quick time budget refine space method seed"},
 	{"Quantization", "types quant-method bits group fold rotate"},
+	vocabGroup,
 	{"Pruning", "sparsity-method sparsity-step sparsity-pattern widths groups"},
 	{"Objectives and custom metrics", "objectives fitness fitness-command fitness-limit speed-command"},
 	{"Evolutionary search", "schedule generations offspring survivors stage-tokens mutations population"},
@@ -53,6 +55,7 @@ var flagGroups = map[string][]flagGroup{
 		{"Upload", "upload private public"},
 		{"Model card and license", "check context base-model license license-name license-link license-file relabel"},
 		{"Calibration and evaluation data", "text held-out-text imatrix calibration-tokens seq-len max-windows max-seqs"},
+		vocabGroup,
 		{"Quantization and refinement", "types quant-method fold time budget refine seed bank"},
 		computeGroup, serverGroup, helpGroup,
 	},
@@ -61,6 +64,7 @@ var flagGroups = map[string][]flagGroup{
 		{"Output", "out format force card dense simulated"},
 		{"GGUF and llama.cpp", "split tensor-types imatrix"},
 		{"Hugging Face checkpoints", "runtime quantize-activations cache-type"},
+		vocabGroup,
 		{"Expert pruning", "experts importance-from"},
 		{"Verification and calibration data", "text seq-len max-seqs"},
 		computeGroup, serverGroup, helpGroup,

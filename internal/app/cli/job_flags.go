@@ -98,6 +98,7 @@ func jobFlags(f *pflag.FlagSet, j *jobs.Run) {
 	f.StringVar(&j.Task, "task", j.Task, "`file` of multiple-choice questions to evaluate the final models on, as for eval --task")
 	f.StringVar(&j.Imatrix, "imatrix", j.Imatrix, "use this llama.cpp importance matrix `file` (imatrix.gguf or "+
 		".dat) instead of calibrating")
+	vocabularyFlags(f, j)
 	f.StringVar(&j.Space, "space", j.Space, "search space: quant (quantize), sparsity (prune weights), drop (remove "+
 		"attention and MLP sub-blocks), width (remove or narrow them) or joint (remove and quantize); with no "+
 		"runtime selected, an explicit --space quant searches the bit widths of --bits and writes no model file "+

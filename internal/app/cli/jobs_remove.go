@@ -72,12 +72,18 @@ func (s *session) removeJob(ctx context.Context, name string, all bool) error {
 	if err != nil {
 		return err
 	}
+	copies := s.catalog.PrunedCopiesOf(folder)
 	if err := k.RemoveFiles(folder, all); err != nil {
 		return err
 	}
 	if err := s.catalog.Unregister(id); err != nil {
 		return err
 	}
+	copyBytes, err := s.catalog.RemovePrunedCopies(copies)
+	if err != nil {
+		return err
+	}
+	before += copyBytes
 	after, _, err := durable.DiskUse(folder)
 	if err != nil {
 		return err

@@ -69,6 +69,9 @@ func (s *session) addOthers(ctx context.Context, folder string, run *report.Run,
 			return m, fmt.Errorf("%s: %s", name, ui.OneLine(err))
 		}
 		p.Finish(label, name)
+		if res.Vocabulary != nil {
+			run.Vocabulary = strings.TrimSpace(fmt.Sprintf("%s For %s, %v.", run.Vocabulary, name, res.Vocabulary))
+		}
 		m = report.Model{Bytes: res.FileBytes, Bits: 16 * float64(res.FileBytes) / float64(run.DenseBytes), PerToken: res.PerToken}
 		m.KL, m.NLL = *res.KL, res.NLL
 		return m, nil
@@ -114,6 +117,9 @@ func (s *session) printOthers(run report.Run, others []report.Model) {
 	}
 	ui.Table(s.Stdout, []string{"FILE", ">SIZE", ">KL", ""}, rows)
 	s.Printf("KL divergence is in nats per token on the run's held-out text, without activation quantization\n\n")
+	if run.Vocabulary != "" {
+		s.Printf("%s\n\n", run.Vocabulary)
+	}
 	for _, m := range others {
 		if m.Worth != "" {
 			s.Printf("%s is %s. %s\n", m.Name, m.Closeness, m.Worth)

@@ -38,6 +38,7 @@ run starts its own.`,
   paretopress run --model model.gguf --size 90MB
   paretopress run --model hf:owner/name --text corpus.txt --size 4.5GB,6GB --time 2h
   paretopress run --model hf:owner/name --size 4.5GB --speed 12
+  paretopress run --model hf:owner/name --size 2GB --languages en,de
   paretopress run --model hf:owner/name --deployable vllm --target size=4.5GB
   paretopress run --resume --out my-run --threads 4`,
 		Args: modelArgument,

@@ -59,6 +59,8 @@ type Base struct {
 	// Template is a digest of a local folder's chat template and generation settings, which Digest
 	// leaves out.
 	Template string `json:"template,omitempty"`
+	// Vocabulary is the digest of the model with its vocabulary pruned. Name then has a suffix.
+	Vocabulary string `json:"vocabulary,omitempty"`
 }
 
 // Given is what the user has said of the base, in place of what its files say. Later commands need

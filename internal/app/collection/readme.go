@@ -56,6 +56,9 @@ func (p *page) introduction() {
 	}
 	p.block("# %s GGUF", p.Base.Name)
 	p.block("%s, quantized for llama.cpp, Ollama and LM Studio by paretopress. The original's license applies.", base)
+	if p.Origin.Vocabulary != "" {
+		p.block("%s", p.Origin.Vocabulary)
+	}
 	if _, ok := export.HubLicenses(p.Origin.License); !ok && !p.Origin.LicenseOnHub { // the front matter has lost its spelling
 		p.block("It is given as %s.", quoted(p.Origin.License))
 	}
@@ -221,7 +224,11 @@ func (p *page) method() {
 		ref = r.String()
 		p.line("- Original: `%s` at commit `%s`.", r.Repo(), p.Base.Commit)
 	} else {
-		p.line("- Original: %s, with the SHA-256 `%s`.", p.Base.Name, p.Base.Digest)
+		name := p.Base.Name
+		if p.Base.Vocabulary != "" {
+			name = p.Base.Ref
+		}
+		p.line("- Original: %s, with the SHA-256 `%s`.", name, p.Base.Digest)
 	}
 	byTokens := func(a, b File) int { return cmp.Compare(a.Tokens, b.Tokens) }
 	tokens := grouped(slices.MinFunc(p.Files, byTokens).Tokens)

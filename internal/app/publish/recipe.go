@@ -26,7 +26,8 @@ import (
 // The flags of run that publish has too: those that all files of a collection must share, and those
 // that ask for a search after the first files.
 var (
-	recipeFlags = []string{"text", "held-out-text", "imatrix", "types", "quant-method", "fold", "calibration-tokens", "seq-len", "max-windows", "seed", "numerics", "evaluator"}
+	recipeFlags = []string{"text", "held-out-text", "imatrix", "types", "quant-method", "fold", "calibration-tokens", "seq-len", "max-windows", "seed", "numerics", "evaluator",
+		"languages", "vocabulary-from"}
 	searchFlags = []string{"time", "budget", "refine"}
 )
 
@@ -232,6 +233,10 @@ func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err e
 		}
 		base.Template = templateDigest(ck)
 	}
+	origin := p.origin(ck)
+	if err := p.describeVocabulary(ctx, &base, &origin); err != nil {
+		return nil, err
+	}
 	if was := c.Base; len(c.Files) > 0 && was != base {
 		p.Say("changed %s differs from the model that the collection was made from, so all sizes will be rebuilt", base.Ref)
 	}
@@ -249,7 +254,7 @@ func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err e
 			"which convert_hf_to_gguf.py --mmproj writes")
 	}
 	c.Base = base
-	c.SetOrigin(p.origin(ck))
+	c.SetOrigin(origin)
 	if word := c.SkippedFor(); word != "" {
 		p.Say("warning llama-server -hf skips files with %q in their names: use --pattern to rename them", word)
 	}

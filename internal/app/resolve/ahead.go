@@ -38,7 +38,7 @@ func (rs *Resolver) lookAhead(r RunRequest, l *hub.Lacking) error {
 	if !told {
 		rs.Ahead = &Undownloaded{l, c}
 	}
-	if r.Dry || r.Away && r.Out == "" { // a run that has a folder here needs its model
+	if r.Dry || r.Away && r.Out == "" && !r.Job.PrunesVocabulary() { // Other runs need their model here.
 		return &Undownloaded{l, c}
 	}
 	job, err := rs.withDefaults(r)

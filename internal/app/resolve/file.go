@@ -140,7 +140,7 @@ func (f File) into(job any, others func(key string) bool) (given []string, err e
 
 // filledIn reports whether a key is one that the program writes into a job's file.
 func filledIn(key string) bool {
-	return strings.HasSuffix(key, "-digest") || slices.Contains([]string{"known-as", "instructions", "as-bytes"}, key)
+	return strings.HasSuffix(key, "-digest") || slices.Contains([]string{"known-as", "pruned-from", "instructions", "as-bytes"}, key)
 }
 
 // maxUnknown is the number of unknown keys that an error names.

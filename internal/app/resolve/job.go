@@ -44,6 +44,12 @@ func (rs *Resolver) BuildJob(ctx context.Context, r RunRequest) (jobs.Run, error
 			return job, err
 		}
 	}
+	if err := rs.pruneModel(ctx, &job, !slices.Contains(r.given, "text")); err != nil {
+		return job, err
+	}
+	if job.Teacher, err = rs.teacherFor(ctx, job.Model, job.Teacher); err != nil {
+		return job, err
+	}
 	if err := rs.settleDevice(ctx, &job, r.Where); err != nil {
 		return job, err
 	}
@@ -57,6 +63,10 @@ func (rs *Resolver) withDefaults(r RunRequest) (jobs.Run, error) {
 		return job, err
 	}
 	job.Memory, job.KnownAs = sameSize(job.Memory), "" // the file of a run that has moved names another's
+	if !job.NamesPrunedCopy() {
+		job.PrunedFrom = ""
+	}
+	job = job.Unpruned()
 	if r.Files {
 		job.SetFiles(r.given)
 	}

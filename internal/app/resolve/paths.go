@@ -37,6 +37,7 @@ func AbsoluteJob(job *jobs.Run, read bool) error {
 	for _, in := range job.Inputs() {
 		paths = append(paths, pathSetting{in.Key, in.Path, read || in.Kind == jobs.ModelInput})
 	}
+	paths = append(paths, pathSetting{"vocabulary-from", &job.VocabularyFrom, read})
 	return absolutePaths(append(paths, pathSetting{"bank", &job.Bank, false})...)
 }
 
@@ -96,10 +97,11 @@ func absolutePaths(paths ...pathSetting) (err error) {
 
 // PathKeys are the names of all flags, and so keys of job files, whose values are paths.
 var PathKeys = append(jobs.InputKeys(jobs.ModelInput, jobs.TextInput, jobs.FileInput),
-	"data", "file", "out", "bank", "prompts", "device", "config", "delta", "subnets", "tensor-types", "importance-from", "llama", "store", "plot", "map", "png", "svg", "csv", "mmproj")
+	"data", "file", "out", "bank", "prompts", "device", "config", "delta", "subnets", "tensor-types", "importance-from", "llama", "store", "plot", "map", "png", "svg", "csv", "mmproj",
+	"vocabulary-from")
 
 // listKeys are the path flags that can have several paths, with commas between them.
-var listKeys = jobs.InputKeys(jobs.TextInput)
+var listKeys = append(jobs.InputKeys(jobs.TextInput), "vocabulary-from")
 
 // AtHome returns the value of a setting with ~ at the beginning of its paths, if it has any,
 // replaced by the home folder.

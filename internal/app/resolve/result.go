@@ -5,6 +5,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker"
 	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/writer"
 	"github.com/paretopress/paretopress/export"
@@ -60,7 +61,10 @@ func (p RunPlan) nameOf(file front.File) string {
 // Notes returns what a user must know of all files of the run.
 func (p RunPlan) Notes() []string {
 	overflows, _ := rundir.ReadOverflows(p.Folder) // a run that cannot read them has failed
-	notes := space.OverflowNotes(overflows)
+	notes := append(space.OverflowNotes(overflows), p.Job.VocabularyRecord().Notes()...)
+	if note := results.VocabularyNote(p.Folder, p.Job); note != "" {
+		notes = append(notes, note)
+	}
 	if p.Job.Rotate {
 		notes = append(notes, export.RotationNote)
 	}

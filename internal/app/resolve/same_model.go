@@ -68,6 +68,9 @@ func (rs *Resolver) hasContent(ctx context.Context, ref, was, digest string) (pi
 // keys lists) with the models that the run began with. If a model has moved, the plan gets its new
 // place. If a branch of the hub now has other weights, the run is not the one that the user wants.
 func (rs *Resolver) settleModels(ctx context.Context, p *RunPlan, given *jobs.Run, keys []string) error {
+	if err := rs.settleCopies(ctx, p, given, keys); err != nil {
+		return err
+	}
 	at := p.Job
 	models, err := namedModels(p.Folder, &at, given)
 	if err != nil {
@@ -94,7 +97,7 @@ func (rs *Resolver) settleModels(ctx context.Context, p *RunPlan, given *jobs.Ru
 				"which the run in %s was started with", now, *m.was, p.Folder))
 		}
 	}
-	p.moved = at.Model != p.Job.Model || at.Teacher != p.Job.Teacher
+	p.moved = p.moved || at.Model != p.Job.Model || at.Teacher != p.Job.Teacher
 	p.Job = p.Job.At(at.Model, at.Teacher)
 	return nil
 }
@@ -105,6 +108,9 @@ func (rs *Resolver) FindModel(ctx context.Context, folder, named string) error {
 	job, err := jobs.ReadRun(folder)
 	if err != nil {
 		return err
+	}
+	if named == "" && gone(job.Model) && !gone(job.PrunedFrom) {
+		named = job.PrunedFrom // The pruned copy is made again.
 	}
 	if named == "" {
 		return MissingModel(job)

@@ -29,6 +29,9 @@ func (rs *Resolver) CompleteSize(ctx context.Context, r *RunRequest) error {
 	if err := rs.checkWritable(*r); err != nil {
 		return err
 	}
+	if err := r.Job.ValidateLanguages(); err != nil { // A preset makes the next step download the model.
+		return err
+	}
 	rs.before = func(l *hub.Lacking) error { return rs.lookAhead(*r, l) }
 	if err := rs.sizePresets(ctx, r); err != nil {
 		return err
@@ -149,6 +152,7 @@ func (rs *Resolver) presetBytes(ctx context.Context, r RunRequest, name string) 
 	if r.Resume && r.Out != "" { // a branch may have left the model of a run that has begun
 		if folder, err := rs.Catalog.FindKind(r.Out, catalog.Run); err == nil {
 			if old, err := jobs.ReadRun(folder); err == nil {
+				old = old.Unpruned()
 				job.Model = pinnedAs(old.Model, cmp.Or(job.Model, old.Model))
 				sizes = append(old.Sizes, strings.TrimPrefix(old.Target, "size="))
 			}

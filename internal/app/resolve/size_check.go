@@ -44,6 +44,7 @@ func CheckSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on 
 		on.Note("note    the model's vision encoder is left out; llama.cpp loads it from an mmproj file, " +
 			"which convert_hf_to_gguf.py --mmproj writes")
 	}
+	on.noteVocabulary(job, ck)
 	largest := searched.Bytes(make(search.Candidate, len(searched.Units)))
 	if job.Memory != "" {
 		on.Files = largest
@@ -120,7 +121,7 @@ func FitsAhead(job jobs.Run, c model.Config, bytes int64) (on SizeCheck) {
 	} else if n := job.ContextTokens(c.MaxPositions); c.MaxPositions > 0 && n > c.MaxPositions {
 		on.Pointless = fault.BadSetting("context", "the model was trained for %d tokens; use that or less", c.MaxPositions)
 	}
-	if job.Space != jobs.SpaceQuant || !job.Runtime().Presets {
+	if job.Space != jobs.SpaceQuant || !job.Runtime().Presets || job.PrunesVocabulary() {
 		return on
 	}
 	bits := math.Inf(1) // of the smallest type

@@ -62,7 +62,7 @@ func (pr *Printer) printAhead(r dryRunReport, o forecast.Outlook) {
 
 // newDryRunReport returns the report on a run, and prints the warnings about its inputs.
 func (pr *Printer) newDryRunReport(p resolve.RunPlan, e resolve.Estimate) (r dryRunReport, err error) {
-	r = dryRunReport{Run: p.ID, Folder: p.Folder, Job: p.Job, Notes: e.Sizes.Remarks}
+	r = dryRunReport{Run: p.ID, Folder: p.Folder, Job: p.Job.Unpruned(), Notes: e.Sizes.Remarks}
 	r.Cost = runCost{Forecast: e.Forecast, BankBytes: e.Disk, SearchTokens: p.Job.Budget}
 	r.Cost.Seconds = forecastSeconds{e.Text.Seconds(), e.Levels.Seconds(), e.Search.Seconds(), e.Refine.Seconds(), e.HeldOut.Seconds()}
 	if e.Unfit != nil {
@@ -105,7 +105,7 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 	if pr.JSON {
 		return pr.PrintJSON(r)
 	}
-	if err := pr.printJob(catalog.Run, p.Location, submission{p.Job, beside}, r.Notes...); err != nil {
+	if err := pr.printJob(catalog.Run, p.Location, submission{p.Job.Unpruned(), beside}, r.Notes...); err != nil {
 		return err
 	}
 	ck, cost := e.Model, r.Cost

@@ -182,7 +182,8 @@ func (pr *Printer) printEnd(p resolve.RunPlan, f front.Front) {
 		}
 		var says []string
 		if m.HeldOut != nil {
-			says = append(says, fmt.Sprintf("%s (KL %s)", objective.Closeness(m.HeldOut.KL.Value), ui.Small(m.HeldOut.KL.Value)))
+			closeness := objective.Closeness(results.VocabularyLoss(p.Folder).Plus(m.HeldOut.KL.Value))
+			says = append(says, fmt.Sprintf("%s (KL %s)", closeness, ui.Small(m.HeldOut.KL.Value)))
 		}
 		c, checked := checks[file.ID]
 		if at := slices.IndexFunc(c.Lines, func(line [2]string) bool { return line[0] == check.LabelKL }); at >= 0 && m.HeldOut == nil {

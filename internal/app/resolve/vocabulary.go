@@ -1,0 +1,104 @@
+package resolve
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/paretopress/paretopress/evalworker/corpus"
+	"github.com/paretopress/paretopress/export"
+	"github.com/paretopress/paretopress/internal/app/ui"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/vocab"
+	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/model/gguf"
+	"github.com/paretopress/paretopress/prune"
+)
+
+// worthPruning is the share of a model's bytes from which pruning its vocabulary is recommended.
+const worthPruning = 0.05
+
+// SelectTokens chooses the tokens that a job keeps of its model, which it downloads if necessary.
+// The cut has no record if all tokens stay.
+func (rs *Resolver) SelectTokens(ctx context.Context, job jobs.Run) (cut vocab.Cut, err error) {
+	if err := job.ValidateLanguages(); err != nil {
+		return cut, err
+	}
+	flag := "languages"
+	var text corpus.Source
+	if job.VocabularyFrom != "" {
+		flag = "vocabulary-from"
+		if text, err = corpus.Read(job.VocabularyFrom, ""); err != nil {
+			return cut, fault.BadSetting(flag, "%s", strings.TrimPrefix(err.Error(), "--text: "))
+		}
+	}
+	ck, err := rs.OpenAny(ctx, job.Model)
+	if err != nil {
+		return cut, err
+	}
+	wish := prune.Vocabulary{Languages: job.Languages}
+	if wish.Sample, err = text.Tokens(ck); err == nil {
+		cut, err = wish.Select(ck)
+	}
+	switch {
+	case errors.Is(err, prune.ErrShortSample):
+		return cut, fault.BadSetting(flag, "%w; give more text, or use only --languages", err)
+	case err != nil:
+		return cut, fault.BadSetting(flag, "the vocabulary of %s cannot be pruned: %w; leave out --%s",
+			job.ModelName(), err, flag)
+	case len(cut.Kept) == ck.Config().Vocab:
+		return vocab.Cut{}, nil
+	}
+	cut.Record.BaseModel = export.OriginOf(ck, job.Model).BaseModel
+	cut.Record.Digest, err = ck.Digest()
+	return cut, err
+}
+
+// SayCut says how much a cut saves, and warns if that is almost nothing.
+func (rs *Resolver) SayCut(cut vocab.Cut) {
+	r := cut.Record
+	if r == nil {
+		rs.Say("vocab   all of the model's tokens are needed, so its vocabulary stays as it is")
+		return
+	}
+	share := float64(r.Saved) / float64(cut.Model.FileBytes())
+	rs.Say("vocab   keeping %d of %d tokens saves %s, %.1f %% of the model", r.After, r.Before, ui.Megabytes(r.Saved), 100*share)
+	if share < worthPruning/2 && !r.FromText {
+		rs.Say("warning --languages saves almost nothing on this model; leave it out, " +
+			"or use --vocabulary-from to remove more tokens")
+	}
+}
+
+// PrunedName returns the name of a job's model after a cut.
+func PrunedName(job jobs.Run, cut vocab.Cut) string {
+	name := job.ModelName()
+	if whole, _, _, ok := gguf.ParsePartName(name); ok {
+		name = whole
+	}
+	return strings.TrimSuffix(name, ".gguf") + cut.Record.Suffix()
+}
+
+// noteVocabulary recommends pruning a large vocabulary if that would save enough.
+func (l *SizeCheck) noteVocabulary(job jobs.Run, ck *model.Checkpoint) {
+	const largeVocabulary = 10_000
+	tokens := ck.Config().Vocab
+	if job.PrunesVocabulary() || tokens < largeVocabulary || vocab.RecordOf(ck) != nil {
+		return
+	}
+	each, err := vocab.TokenBytes(ck)
+	share := float64(each) / float64(ck.FileBytes()) // of one token
+	if err != nil || share*float64(tokens) < worthPruning {
+		return
+	}
+	cut, err := prune.Vocabulary{Languages: []string{"en"}}.Select(ck)
+	if err != nil {
+		return
+	}
+	if saved := share * float64(tokens-len(cut.Kept)); saved > worthPruning {
+		l.Note("note    if you need only some languages, name them: --languages en would save %.0f %% of the model", 100*saved)
+	} else if all := share * float64(tokens); all/3 > worthPruning { // A sample of text removes a third or more.
+		l.Note("note    the vocabulary takes %.0f %% of the model; --vocabulary-from removes the tokens that "+
+			"your kind of text does not need", 100*all)
+	}
+}
