@@ -76,3 +76,23 @@ func normsAndBiases(c model.Config) []string {
 	}
 	return names
 }
+
+// TestLongRopeFollowsWindowLength changes each list of factors. The original context has 16 tokens.
+func TestLongRopeFollowsWindowLength(t *testing.T) {
+	score := func(changed string) (short, long float64) {
+		c := modeltest.ConvertedFamilies()["phi4"]
+		if changed != "" {
+			c.Config["rope_parameters"].(map[string]any)[changed] = []int{3, 3, 3, 3, 3, 3}
+		}
+		m, _ := loadMixture(t, c, Options{Threads: 1})
+		scores, err := m.Score(t.Context(), [][]int32{c.Tokens[:16], c.Tokens[:17]}, nil, []model.Variant{nil}, nil)
+		require.NoError(t, err)
+		return scores[0].Windows[0].NLL, scores[0].Windows[1].NLL
+	}
+	short, long := score("")
+	for _, changed := range []string{"short_factor", "long_factor"} {
+		gotShort, gotLong := score(changed)
+		require.Equal(t, changed == "short_factor", gotShort != short, "%s changes the short window", changed)
+		require.Equal(t, changed == "long_factor", gotLong != long, "%s changes the long window", changed)
+	}
+}

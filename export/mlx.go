@@ -98,6 +98,10 @@ func newMLXExport(ck *model.Checkpoint, o MLXOptions) (mlxExport, error) {
 	if c := e.config; c.LikeLlama() && c.SlidingWindow > 0 && c.SlidingWindow < c.MaxPositions {
 		e.note("mlx-lm ignores the sliding window of %d positions: results differ in longer texts", c.SlidingWindow)
 	}
+	if c := e.config; c.LongInvFreq() != nil {
+		e.note("mlx-lm always uses LongRoPE's factors for long texts: results differ in texts of up to %d tokens",
+			c.RopeScaling.OriginalMaxPositions)
+	}
 	if len(e.config.MTP()) > 0 {
 		e.note("the MTP head is left out, since mlx-lm does not use it")
 	}

@@ -41,6 +41,7 @@ func (p *params) readLongRope(s RopeScaling) {
 	switch r.kind() {
 	case "", "default":
 	case "longrope", "su": // The first checkpoints of Phi-3 call it su.
+		p.notInLlamaCpp(r.ShortScale != 0 || r.LongScale != 0, "short_mscale or long_mscale")
 		factor := or(r.Factor, float64(p.MaxPositions)/float64(s.OriginalMaxPositions))
 		s.Attention = p.rounded(or(r.Attention, longRopeAttention(factor, s.OriginalMaxPositions)))
 		s.Factors, s.LongFactors = or(r.Short, nil), or(r.Long, nil)

@@ -33,8 +33,10 @@ type ropeJSON struct {
 	QueryGrowth float64 `json:"llama_4_scaling_beta"`
 
 	// LongRoPE
-	Short *[]float32 `json:"short_factor"`
-	Long  *[]float32 `json:"long_factor"`
+	Short      *[]float32 `json:"short_factor"`
+	Long       *[]float32 `json:"long_factor"`
+	ShortScale float64    `json:"short_mscale"`
+	LongScale  float64    `json:"long_mscale"`
 }
 
 // kind returns the type of the scaling, "" for none.

@@ -256,7 +256,7 @@ CONVERTED = {
     "phi4": Case(
         "phi3", "gpt4o", "gpt-4o", PHI4, tokenizer_config={"tokenizer_class": "GPT2Tokenizer"}
     ),
-    "muse_glimmer": Case("muse_glimmer_text", "gpt4o", "gpt-4o", GLIMMER, outer=GLIMMER_OUTER),
+    "muse_glimmer": Case("muse_glimmer_text", "gpt4o", "llama4", GLIMMER, outer=GLIMMER_OUTER),
 }
 CASES = CONVERTED | {
     "qwen3_fp8": Case("qwen3_moe", "qwen2", "qwen2", QWEN3_MOE, fp8=True),
@@ -310,7 +310,7 @@ REASONS: list[tuple[str, str, str, str]] = [
      "all end tokens, for Ollama and for the way back to a folder"),
     ("llama-3", r"tokenizer\.ggml\.suppress_tokens", OURS,
      "llama.cpp obeys it in every family, but the converter writes it for Gemma 4 only"),
-    ("llama|mixtral|gemma3", r"tokenizer\.ggml\.unknown_token_id", OURS,
+    ("llama|mixtral|gemma3|phi3", r"tokenizer\.ggml\.unknown_token_id", OURS,
      "tokenizer.model names it; the converter leaves it to llama.cpp's default, 0"),
     ("mistral", r"llama\.attention\.sliding_window", OURS,
      "llama.cpp ignores it, as the export says; we read it back to compute the same model"),
@@ -324,11 +324,15 @@ REASONS: list[tuple[str, str, str, str]] = [
     ("qwen3", r".*\.rope\.scaling\.yarn_beta_slow", OURS, "1; we write both betas or neither"),
     ("gpt2", r".*\.attention\.head_count_kv", OURS, "the number of heads"),
     ("gemma3", r".*\.rope\.freq_base_swa", THEIRS, "10000; we write any other value"),
-    ("llama|mixtral", r"tokenizer\.ggml\.add_space_prefix", OURS, "true for SentencePiece"),
-    ("llama|mixtral|gemma3", r"tokenizer\.ggml\.add_sep_token", THEIRS, "false; for rerankers only"),
-    ("granitemoe|mixtral", r".*\.attention\.(key|value)_length", OURS, "as for qwen2"),
-    ("qwen3_(moe|fp8)", r".*\.rope\.dimension_count", OURS, "the width of a head"),
+    ("llama|mixtral|phi3", r"tokenizer\.ggml\.add_space_prefix", OURS, "true for SentencePiece"),
+    ("llama|mixtral|gemma3|phi3", r"tokenizer\.ggml\.add_sep_token", THEIRS, "false"),
+    ("granite.*|mixtral|smollm3|phi.", r".*\.attention\.(key|value)_length", OURS, "as for qwen2"),
+    ("qwen3_(moe|fp8|vl.*)|muse.*", r".*\.rope\.dimension_count", OURS, "the width of a head"),
     ("gemma4.*", r"tokenizer\.ggml\.add_eos_token", THEIRS, "false"),
+    ("granite4", HYBRID_KEYS, THEIRS, "they describe Mamba layers and experts, and it has none"),
+    ("granite4", HYBRID_KEYS, BOTH, "we write one number of KV heads for all layers"),
+    ("phi3", r"tokenizer\.ggml\.token_type", BOTH,
+     "a token like <|name|> is a control token, as the converter has it in the other families"),
     # Tensors.
     ("qwen3_5.*", r"blk\..*\.ssm_a", CLOSE, "our exponential function is rounded once"),
     ("llama-3", r"rope_freqs\.weight", CLOSE,
