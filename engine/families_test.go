@@ -96,3 +96,33 @@ func TestLongRopeFollowsWindowLength(t *testing.T) {
 		require.Equal(t, changed == "long_factor", gotLong != long, "%s changes the long window", changed)
 	}
 }
+
+// TestProjectExpert compares the products of each expert with those of its dense gradient. The
+// windows are so short that some experts, the last one among them, get no position.
+func TestProjectExpert(t *testing.T) {
+	m, ck := loadMixture(t, modeltest.ConvertedFamilies()["mixtral"], Options{Threads: 1})
+	experts, unreached := ck.Config().Experts.Count, false
+	isStack := func(name string) bool { return strings.Contains(name, "_exps") }
+	check := func(p *Product) error {
+		rows, cols := p.Shape()
+		rows /= experts
+		for e := range experts {
+			dense, u, v := make([]float32, rows*cols), make([]float32, rows), make([]float32, cols)
+			p.Rows(dense, e*rows, (e+1)*rows)
+			u[3], v[5] = 1, 1
+			left, right := ones(nil, cols), ones(nil, rows)
+			p.ProjectExpert(e, left, u, right, v, 1)
+			require.InDeltaSlice(t, dense[3*cols:][:cols], left, 1e-6, p.Name)
+			for i, x := range right {
+				require.InDelta(t, dense[i*cols+5], x, 1e-6, p.Name)
+			}
+			unreached = unreached || e == experts-1 && left[0] == 0
+		}
+		return nil
+	}
+	for token := range int32(4) {
+		_, err := m.Gradient(t.Context(), [][]int32{{token, token}}, nil, Loss{}, isStack, check)
+		require.NoError(t, err)
+	}
+	require.True(t, unreached)
+}

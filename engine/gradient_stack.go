@@ -14,8 +14,10 @@ type stacked struct {
 
 // of returns the gradient of an expert's matrix, and whether any position has passed it.
 func (s stacked) of(e int) (_ outer, reached bool) {
-	o := outer{s.t.of(e, s.dy), s.t.of(e, s.x)}
-	return o, o.x.n > 0
+	if s.t.first[e] == s.t.first[e+1] { // Its slots may begin after the end of the operands.
+		return outer{}, false
+	}
+	return outer{s.t.of(e, s.dy), s.t.of(e, s.x)}, true
 }
 
 // segments returns the segments that an expert's slots belong to.

@@ -52,3 +52,12 @@ func (p prunedIntegers) Build(w []float32, rows, cols int, f *obs.Factor) (packe
 	keep, of, _ := p.Pattern()
 	return p.integers.BuildKept(w, pruned.(*packed.Bitmask), keep, of, f)
 }
+
+// After returns the level for a part of a matrix that follows the given number of weights; see
+// [prune.Spec.After]. It is meant only for [Level.Build].
+func (l Level) After(weights int) Level {
+	if spec, ok := l.operator.(prune.Spec); ok {
+		l.operator = spec.After(weights)
+	}
+	return l
+}

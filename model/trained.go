@@ -28,7 +28,7 @@ func (c *Checkpoint) LoadedTensors() []StoredTensor {
 		}
 		return rows[0]
 	})
-	if c.folder != nil && c.pictures || strings.HasSuffix(c.config.family().classes[0], "ForConditionalGeneration") {
+	if c.folder != nil && c.pictures || c.config.family().container != nil {
 		for i, t := range list {
 			if rest, ok := strings.CutPrefix(t.Name, "model."); ok {
 				list[i].Name = "model.language_model." + rest

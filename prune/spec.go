@@ -29,6 +29,7 @@ type Spec struct {
 	method     Method
 	millionths int
 	keep, of   int // pattern; 0: none
+	before     int // see After
 }
 
 // New returns the level that removes millionths/1e6 of the weights, 0 to 1e6.
@@ -126,6 +127,18 @@ func (s Spec) Zeros(n int) int {
 	if s.of > 0 {
 		return n / s.of * (s.of - s.keep)
 	}
+	return s.share(s.before+n) - s.share(s.before)
+}
+
+// After returns the level for a part of a matrix that follows the given number of weights. Parts that
+// are pruned separately, such as the experts of a stack, then have as many zeros as the whole.
+func (s Spec) After(weights int) Spec {
+	s.before = weights
+	return s
+}
+
+// share returns Sparsity()·n, rounded.
+func (s Spec) share(n int) int {
 	// n = a·1e6 + b keeps the products below 2^63 for every n, whatever the size of an int.
 	all, part := int64(n), int64(s.millionths)
 	return int(all/million*part + (all%million*part+million/2)/million)

@@ -3,6 +3,7 @@ package builder
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -47,10 +48,18 @@ func (b *Builder) stackInputs(g evaluator.Gram) *stackInputs {
 // job returns the level and the factors by which the matrices of a stack are built in place of a
 // calibrated level l.
 func (s *stackInputs) job(ctx context.Context, l level.Level) (_ level.Level, _ []*obs.Factor, err error) {
-	if l.Type() != "" && (l.Needs() == level.MeanSquares || s.last && s.gram.Own == nil) {
+	if strings.HasPrefix(l.String(), "lowrank-") { // One product covers the whole stack.
+		f, err := s.b.Factor(ctx, s.sharedGram(true))
+		return l, []*obs.Factor{f}, err
+	}
+	if (l.Type() != "" || l.Pruned()) && (l.Needs() == level.MeanSquares || s.last && s.gram.Own == nil) {
 		for e := len(s.diagonal); e < len(s.gram.Experts); e++ {
 			s.diagonal = append(s.diagonal, obs.OfSquares(s.squares(e)))
 			s.diagonal[e].Brief = true
+		}
+		if sparsity, ok := strings.CutPrefix(l.String(), "sparsegpt-"); ok { // Without correlations, that is Wanda.
+			l, err = level.Parse("wanda-" + sparsity)
+			return l, s.diagonal, err
 		}
 		return WithoutFeedback(l), s.diagonal, nil
 	}

@@ -115,3 +115,40 @@ func TestByExpert(t *testing.T) {
 		require.Equal(t, model.Decode(model.RowsAt(without, rows)).Data, model.Decode(build(false, rows)).Data)
 	}
 }
+
+// TestPruneExperts checks that a stack has the size of its level, although each expert is pruned
+// separately, and that Wanda goes by each expert's own inputs.
+func TestPruneExperts(t *testing.T) {
+	ck, err := model.Open(modeltest.ConvertedFamilies()["mixtral"].Folder(t))
+	require.NoError(t, err)
+	defer func() { _ = ck.Close() }()
+	module := ck.Config().ExpertOutputs()[0]
+	for _, name := range []string{"wanda-0.3701", "sparsegpt-0.3701", "sparsegpt-2:4", "lowrank-0.50"} {
+		for _, own := range []bool{true, false} {
+			l, err := level.Parse(name)
+			require.NoError(t, err)
+			store, err := bank.Create(filepath.Join(t.TempDir(), "bank"), bank.Header{Model: "m"})
+			require.NoError(t, err)
+			t.Cleanup(func() { _ = store.Close() })
+			gram := expertInputs(module, []int{200, 0, 3, 200}, 1)
+			if !own {
+				gram.Own, gram.ByExpert[0][5] = nil, 1e9
+			}
+			b := &Builder{Bank: store, Checkpoint: ck, Threads: 1, Edition: level.LatestEdition, ByExpert: true}
+			require.NoError(t, b.Block(t.Context(), map[string][]level.Level{module.Name: {l}}, []evaluator.Gram{gram}, func(string) {}))
+			require.Equal(t, l.Bytes(module.Rows, module.Cols), b.Result.Bytes, name)
+			if own || !l.Pruned() {
+				continue
+			}
+			stored, err := store.Weights(module.Name, name)
+			require.NoError(t, err)
+			zeros := make([]int, module.Count)
+			for row, x := range model.Decode(model.ColsAt(stored, []int{5})).Data {
+				if x == 0 {
+					zeros[row*module.Count/module.Rows]++
+				}
+			}
+			require.Less(t, zeros[0]+8, zeros[3], "%s: only the first expert has a large input in this column", name)
+		}
+	}
+}

@@ -70,7 +70,7 @@ func buildLevels(ctx context.Context, threads int, jobs []levelJob, note func(st
 		_, cols := j.weights.Shape()
 		w := make([]float32, p.rows*cols)
 		j.weights.DecodeRows(p.first, p.rows, w)
-		built, err := j.level.Build(w, p.rows, cols, j.factors[p.matrix])
+		built, err := j.level.After(p.first*cols).Build(w, p.rows, cols, j.factors[p.matrix])
 		if err != nil { // operators are pure, so another attempt would fail alike
 			counted := ""
 			if p.first > 0 {

@@ -66,6 +66,11 @@ func Search(ck *model.Checkpoint, job jobs.Run) (out Searched, err error) {
 		if err := training.Validate(job.Healing("", "")); err != nil {
 			return out, healingError(err)
 		}
+		if job.Runtime().Format == "hf" && job.HealMethod == "lora" {
+			if err := training.CheckQuantizedPEFT(c); err != nil {
+				return out, fault.Job("--heal-method lora: %w: use --heal-method scales or --deployable gguf", err)
+			}
+		}
 	}
 	if job.Task != "" {
 		if _, _, err := task.Read(job.Task); err != nil {

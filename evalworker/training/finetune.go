@@ -250,7 +250,7 @@ func (t *training) peft(delta *sparseft.Delta) (string, error) {
 	if r, err := hub.Parse(base); err == nil {
 		base = r.Repo()
 	}
-	delta, err := ForTransformers(t.slot.Checkpoint, delta)
+	delta, err := ForTransformers(delta, t.slot.Config(), t.slot.Checkpoint.LoadedTensors())
 	if err != nil {
 		return "", nil // The delta can still be merged.
 	}

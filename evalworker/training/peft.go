@@ -1,9 +1,11 @@
 package training
 
 import (
+	"errors"
 	"path/filepath"
 
 	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/sparseft"
 )
 
@@ -19,4 +21,13 @@ func WritePEFT(dir string, p *sparseft.PEFT) error {
 		return err
 	}
 	return durable.Write(filepath.Join(dir, PEFTConfigFile), p.Config)
+}
+
+// CheckQuantizedPEFT returns an error if a LoRA adapter cannot accompany a quantized Hugging Face
+// checkpoint of the model.
+func CheckQuantizedPEFT(c model.Config) error {
+	if c.Experts.Count > 0 {
+		return errors.New("PEFT cannot apply a LoRA adapter to the experts of a quantized MoE checkpoint")
+	}
+	return nil
 }

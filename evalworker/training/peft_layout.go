@@ -11,10 +11,10 @@ import (
 	"github.com/paretopress/paretopress/sparseft"
 )
 
-// ForTransformers returns a sparse or low-rank delta as it applies to a checkpoint's model in
-// transformers: with its names, its order of rows and columns, and its fused matrices. The error says
-// why PEFT cannot load the delta.
-func ForTransformers(ck *model.Checkpoint, delta *sparseft.Delta) (*sparseft.Delta, error) {
+// ForTransformers returns a sparse or low-rank delta of the model c as it applies to the tensors that
+// transformers has: with their names, their order of rows and columns, and their fused matrices. The
+// error says why PEFT cannot load the delta.
+func ForTransformers(delta *sparseft.Delta, c model.Config, tensors []model.StoredTensor) (*sparseft.Delta, error) {
 	byTensor, sparse := map[string]sparseft.TensorDelta{}, !delta.LowRank()
 	for _, t := range delta.Tensors {
 		if sparse && (t.Rank > 0 || t.Indices == nil) {
@@ -22,12 +22,17 @@ func ForTransformers(ck *model.Checkpoint, delta *sparseft.Delta) (*sparseft.Del
 		}
 		byTensor[model.WeightOf(t.Name)] = t
 	}
-	if err := checkSparsePEFT(ck); sparse && err != nil {
+	if err := checkSparsePEFT(c); sparse && err != nil {
 		return nil, err
+	}
+	whole := map[string]bool{}
+	for _, m := range c.BranchModules() {
+		t := byTensor[model.WeightOf(m.Name)]
+		whole[m.Name] = t.Rows == m.Rows && t.Cols == m.Cols
 	}
 	out := *delta
 	out.Tensors = nil
-	for _, loaded := range ck.LoadedTensors() {
+	for _, loaded := range tensors {
 		r := relayout{StoredTensor: loaded}
 		for _, name := range loaded.Sources {
 			if t, ok := byTensor[name]; ok {
@@ -37,7 +42,7 @@ func ForTransformers(ck *model.Checkpoint, delta *sparseft.Delta) (*sparseft.Del
 		if r.parts == nil {
 			continue
 		}
-		t, err := r.apply(ck)
+		t, err := r.apply(whole)
 		if err != nil {
 			return nil, err
 		}
@@ -48,10 +53,10 @@ func ForTransformers(ck *model.Checkpoint, delta *sparseft.Delta) (*sparseft.Del
 }
 
 // checkSparsePEFT returns an error if PEFT cannot load sparse adapters for a model.
-func checkSparsePEFT(ck *model.Checkpoint) error {
-	transposed := slices.ContainsFunc(ck.LoadedTensors(), func(t model.StoredTensor) bool { return t.Transposed })
+func checkSparsePEFT(c model.Config) error {
+	transposed := slices.ContainsFunc(c.StoredTensors(), func(t model.StoredTensor) bool { return t.Transposed })
 	switch {
-	case ck.Config().Experts.Count > 0:
+	case c.Experts.Count > 0:
 		return errors.New("PEFT's sparse format does not support experts")
 	case transposed:
 		return errors.New("PEFT's sparse format does not support Conv1D layers")
@@ -65,17 +70,14 @@ type relayout struct {
 	parts []sparseft.TensorDelta // one for each source
 }
 
-func (r relayout) apply(ck *model.Checkpoint) (sparseft.TensorDelta, error) {
+// apply returns the change of the tensor. whole says which units have not been narrowed.
+func (r relayout) apply(whole map[string]bool) (sparseft.TensorDelta, error) {
 	t := r.parts[0]
 	if r.Row == nil && r.Cols == nil {
 		return t, nil
 	}
 	for _, p := range r.parts {
-		whole, err := ck.Tensor(p.Name)
-		if err != nil {
-			return t, err
-		}
-		if len(r.parts) != len(r.Sources) || p.Rows != whole.Rows() || p.Cols != whole.Cols() {
+		if len(r.parts) != len(r.Sources) || !whole[p.Name] {
 			return t, fmt.Errorf("the delta covers only a part of %s", r.Name)
 		}
 	}

@@ -77,7 +77,7 @@ func NewPlan(ctx context.Context, job jobs.Training, h *hub.Client) (Plan, error
 		Regrow: min(t.regrow, trainer.Trainable()),
 	}
 	if m := t.options.Method; !m.Dense() && m != sparseft.LoRA && m != sparseft.DSEE {
-		if err := checkSparsePEFT(t.slot.Checkpoint); err != nil {
+		if err := checkSparsePEFT(t.slot.Config()); err != nil {
 			p.NoPEFT = err.Error()
 		}
 	}

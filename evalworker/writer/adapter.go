@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -79,25 +80,47 @@ func (in Input) needsAdapter(x *Subject) (bool, error) {
 	return false, nil
 }
 
-// peftAdapter is a PEFT adapter with the size of its files in bytes.
+// peftAdapter is a PEFT adapter with its factors, and the size of its files in bytes.
 type peftAdapter struct {
 	*sparseft.PEFT
-	bytes int64
+	factors []sparseft.TensorDelta
+	bytes   int64
 }
 
-// peft returns the delta as an adapter for the exported folder. modules maps names in the model to
-// names in the folder, which differ if layers were dropped; modules without an entry are not in the
-// folder. If modules is nil, all modules are there under their own names.
-func (x *Subject) peft(in Input, modules map[string]string) (p peftAdapter, err error) {
-	d := *x.Delta.Delta
-	if modules != nil {
-		d.Tensors = nil
-		for _, t := range x.Delta.Delta.Tensors {
-			if name, ok := modules[t.Name]; ok {
-				t.Name = name
-				d.Tensors = append(d.Tensors, t)
-			}
+// blockPrefix matches the part of a name in a checkpoint that ends with the number of its block.
+var blockPrefix = regexp.MustCompile(`^.*?\.\d+\.`)
+
+// exportedTensors lists the model's matrices under their names in an exported checkpoint, which differ
+// if layers were dropped. modules maps units to those names; if it is nil, no name changes.
+func exportedTensors(c model.Config, modules map[string]string) (list []model.StoredTensor) {
+	if modules == nil {
+		return c.StoredTensors()
+	}
+	prefixes := map[string]string{}
+	for unit, name := range modules {
+		prefixes[model.WeightOf(unit)] = blockPrefix.FindString(name)
+	}
+	for _, t := range c.StoredTensors() {
+		if prefix := prefixes[t.Sources[0]]; prefix != "" {
+			t.Name = blockPrefix.ReplaceAllLiteralString(t.Name, prefix)
+			list = append(list, t)
 		}
+	}
+	return list
+}
+
+// peft returns the delta as an adapter for the checkpoint that the candidate plain is exported as.
+func (x *Subject) peft(in Input, plain model.Variant, modules map[string]string) (p peftAdapter, err error) {
+	c, err := x.Slot.Config().Narrowed(plain)
+	if err != nil {
+		return p, err
+	}
+	if err := training.CheckQuantizedPEFT(c); err != nil {
+		return p, fault.Job("writer: --delta: %w: use --format gguf, or --simulated to merge it into 16-bit weights", err)
+	}
+	d, err := training.ForTransformers(x.Delta.Delta, c, exportedTensors(c, modules))
+	if err != nil {
+		return p, fault.Mark(fault.ErrJob, err)
 	}
 	if len(d.Tensors) == 0 {
 		return p, fault.Job("writer: --delta %s: the checkpoint has none of the modules that it changes", x.Delta.Name)
@@ -109,7 +132,7 @@ func (x *Subject) peft(in Input, modules map[string]string) (p peftAdapter, err 
 	if err := p.WriteWeights(&n); err != nil {
 		return p, err
 	}
-	p.bytes = int64(n) + int64(len(p.Config))
+	p.factors, p.bytes = d.Tensors, int64(n)+int64(len(p.Config))
 	return p, nil
 }
 
@@ -132,19 +155,25 @@ func (in Input) writeAdapter(path string, x *Subject, plain model.Variant, made 
 			return fault.Mark(fault.ErrJob, err)
 		}
 		made.adapterBytes = res.Bytes
+		for _, t := range x.Delta.Delta.Tensors {
+			if t.Name = made.modules[t.Name]; t.Name != "" {
+				made.factors = append(made.factors, t)
+			}
+		}
 		made.notes = append(made.notes, fmt.Sprintf("The fine-tuning is in %s (%d bytes), which llama.cpp loads with the model: -m %s --lora %s.", name, res.Bytes, filepath.Base(in.Out), name))
 		return nil
 	}
-	p, err := x.peft(in, made.modules)
+	p, err := x.peft(in, plain, made.modules)
 	if err != nil {
 		return err
 	}
-	made.adapterBytes = p.bytes
+	made.factors, made.adapterBytes = p.factors, p.bytes
 	if err := training.WritePEFT(made.adapter, p.PEFT); err != nil {
 		return err
 	}
 	made.notes = append(made.notes, fmt.Sprintf("The fine-tuning is in the subdirectory %s/ (%d bytes). Load it with PEFT "+
-		"(PeftModel.from_pretrained(model, %q)) or vLLM (--enable-lora --lora-modules healed=%s).",
+		"(PeftModel.from_pretrained(model, %q)) or vLLM (--enable-lora --lora-modules healed=%s). For PEFT, load a "+
+		"compressed-tensors model with quantization_config=CompressedTensorsConfig(run_compressed=False).",
 		name, p.bytes, in.adapter(), in.adapter()))
 	return nil
 }
@@ -161,16 +190,17 @@ func (x *Subject) readAdapter(s *evaluator.Slot, made exported) (model.Variant, 
 		return nil, fmt.Errorf("writer: the exported adapter cannot be read back: %w", err)
 	}
 	want := map[string]sparseft.TensorDelta{}
-	for _, t := range x.Delta.Delta.Tensors {
-		if name, ok := made.modules[t.Name]; ok {
-			want[name] = t
-		}
+	for _, t := range made.factors {
+		want[t.Name] = t
 	}
-	c := model.Variant{}
+	c, places := model.Variant{}, storedModules(s.Config())
 	for _, t := range read {
 		expected, ok := want[t.Name]
 		if !ok || t.Rows != expected.Rows || t.Cols != expected.Cols || t.Rank != expected.Rank || !slices.Equal(t.A, expected.A) || !slices.Equal(t.B, expected.B) {
 			return nil, fmt.Errorf("writer: the exported adapter was removed, because its factors of %s differ from the delta's when read back", t.Name)
+		}
+		if place, ok := places[strings.Replace(t.Name, "language_model.", "", 1)]; ok {
+			t = place.toUnit(t)
 		}
 		dense, err := model.Dense(s.Checkpoint, t.Name)
 		if err != nil {
@@ -184,6 +214,42 @@ func (x *Subject) readAdapter(s *evaluator.Slot, made exported) (model.Variant, 
 		return nil, fmt.Errorf("writer: the exported adapter was removed, because it has factors of %d modules instead of %d when read back", len(c), len(want))
 	}
 	return c, nil
+}
+
+// storedModule is a unit and the tensor in which a checkpoint stores it.
+type storedModule struct {
+	model.StoredTensor
+	unit string
+}
+
+// storedModules returns the units of a model by the names of their modules in a checkpoint.
+func storedModules(c model.Config) map[string]storedModule {
+	units, all := map[string]string{}, map[string]storedModule{}
+	for _, m := range c.Modules() {
+		units[model.WeightOf(m.Name)] = m.Name
+	}
+	for _, t := range c.StoredTensors() {
+		all[strings.TrimSuffix(t.Name, ".weight")] = storedModule{t, units[t.Sources[0]]}
+	}
+	return all
+}
+
+// toUnit returns the factors of the stored module with the unit's name, rows and columns.
+func (m storedModule) toUnit(stored sparseft.TensorDelta) sparseft.TensorDelta {
+	t := stored
+	t.Name, t.A, t.B = m.unit, slices.Clone(t.A), slices.Clone(t.B)
+	for j, col := range m.Cols {
+		for q := range t.Rank {
+			t.A[q*t.Cols+col] = stored.A[q*t.Cols+j]
+		}
+	}
+	if m.Row != nil {
+		for i := range t.Rows {
+			_, row := m.Row(i)
+			copy(t.B[row*t.Rank:], stored.B[i*t.Rank:][:t.Rank])
+		}
+	}
+	return t
 }
 
 // readFactors reads an adapter from a GGUF file or a PEFT folder.

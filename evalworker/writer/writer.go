@@ -19,6 +19,7 @@ import (
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/sparseft"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -133,6 +134,7 @@ type exported struct {
 	trial        *Trial
 	adapter      string // path of the adapter; empty if there is none
 	adapterBytes int64
+	factors      []sparseft.TensorDelta // as the adapter has them
 	// merged is set if the evaluated candidate has some of the delta merged into 16-bit weights,
 	// where the export has it in the adapter.
 	merged bool
@@ -379,7 +381,7 @@ func (in Input) size(x *Subject) (int64, error) {
 		size, err = export.MLXPlan(x.Slot.Checkpoint, planned, in.mlx())
 	case FormatHuggingFace:
 		if size, err = export.HFPlan(x.Slot.Checkpoint, planned, in.huggingFace(x)); err == nil && x.adapter {
-			p, err := x.peft(in, nil)
+			p, err := x.peft(in, planned, nil)
 			return size + p.bytes, err
 		}
 	default:

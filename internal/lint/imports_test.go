@@ -145,6 +145,7 @@ var tests = map[string][]string{
 	"evalworker/check":           {"internal/modeltest"},
 	"evalworker/builder":         {"internal/modeltest"},
 	"evalworker/importer":        {"model/gguf", "evalworker", "evalworker/evaluator", "evalworker/runtest", "evalworker/score", "export", "internal/float16", "internal/jobs", "internal/modeltest", "space"},
+	"evalworker/score":           {"internal/modeltest"},
 	"evalworker/speed":           {"internal/modeltest"},
 	"evalworker/writer":          {"internal/modeltest"},
 	"evalworker/selftext":        {"internal/modeltest", "model"},

@@ -6,7 +6,7 @@ import (
 )
 
 // Stack returns the matrix of the rows of several matrices of the same form, one below the other.
-// It is for forms whose rows are stored one by one: ggml's blocks, and integers in groups or rows.
+// It is for forms whose rows are stored one by one: ggml's blocks, bit masks, and integers in groups or rows.
 // With zero points, all matrices but the last must have a multiple of 8 rows, so that each of their
 // parts ends with a whole byte.
 func Stack(parts []Matrix) (Matrix, error) {
@@ -27,9 +27,12 @@ func Stack(parts []Matrix) (Matrix, error) {
 		case c != cols || p.Format() != parts[0].Format():
 			return nil, fmt.Errorf("packed: a matrix of %d columns in form %s below one of %d in form %s", c, p.Format(), cols, parts[0].Format())
 		}
-		_, blocks := p.(*GGML)
-		if _, affine := p.(*Affine); !blocks && !affine && i < len(parts)-1 && n%8 != 0 {
-			return nil, fmt.Errorf("packed: %d rows above others, want a multiple of 8", n)
+		switch p.(type) {
+		case *GGML, *Affine, *Bitmask: // Each row begins at a byte.
+		default:
+			if i < len(parts)-1 && n%8 != 0 {
+				return nil, fmt.Errorf("packed: %d rows above others, want a multiple of 8", n)
+			}
 		}
 		rows += n
 		for k, part := range p.Parts() {
