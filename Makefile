@@ -193,6 +193,10 @@ check-converter: build ## all keys and tensors of our GGUF files beside those of
 	$(CONVERTER_VENV)/bin/python bench/peers/check_converter.py --paretopress bin/paretopress \
 		--llama-cpp $(CONVERTER_VENV)/llama_cpp_python-$(LLAMA_CPP_PYTHON)/vendor/llama.cpp $(CASES)
 
+check-checkpoints: build ## exported Hugging Face checkpoints in transformers, for each family (CASES names some)
+	python3 -m venv $(CONVERTER_VENV) && $(CONVERTER_VENV)/bin/pip install -q -r bench/peers/requirements-checkpoints.txt
+	$(CONVERTER_VENV)/bin/python bench/peers/check_checkpoints.py --paretopress bin/paretopress $(CASES)
+
 MLX_VENV ?= .venv-mlx
 check-mlx: build ## folders for MLX, ours in mlx-lm and mlx-vlm and mlx-lm's own in the engine, for each family (CASES names some)
 	python3 -m venv $(MLX_VENV) && $(MLX_VENV)/bin/pip install -q -r bench/peers/requirements-mlx.txt
@@ -243,4 +247,4 @@ ci-long: vet ## what CI has no time for: vet for each system, all fuzz tests, th
 	$(MAKE) fuzz FUZZTIME=3000x
 	$(MAKE) race-short RACE_WITHOUT=go.temporal.io/server
 
-.PHONY: help build static binaries wheels release check-wheel check-install test race race-short arm64 windows exfat lint lint-new fmt vet workflowcheck generate generated histories cluster cluster-faults scale fuzz bench peers llama vulkan compressors conformance golden check-gguf check-converter golden-converted check-bitsandbytes check-report examples speed speed-matmul speed-search large ci ci-long bugs faults fuzz-short vet-systems
+.PHONY: help build static binaries wheels release check-wheel check-install test race race-short arm64 windows exfat lint lint-new fmt vet workflowcheck generate generated histories cluster cluster-faults scale fuzz bench peers llama vulkan compressors conformance golden check-gguf check-checkpoints check-converter golden-converted check-bitsandbytes check-report examples speed speed-matmul speed-search large ci ci-long bugs faults fuzz-short vet-systems

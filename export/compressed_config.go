@@ -124,7 +124,7 @@ func patternOf(c model.Config, m model.Module, stored string) modulePattern {
 		}
 	case m.Role == model.K && c.KeysAreValues && c.Window(m.Block) == 0:
 		p.name += "|v_proj"
-	case m.Role == "output_gate" && p.name == "gate_proj":
+	case m.Role == model.OutputGate && p.name == "gate_proj":
 		p.name += "|output_gate_proj"
 	}
 	return p

@@ -112,13 +112,15 @@ func (e *hfExport) assignSchemes() error {
 	other := map[string]int{} // levels without a scheme, with their numbers of matrices
 	for _, m := range e.modules {
 		switch m.level.Weights.(type) {
-		case Merged, filled:
+		case Merged, filled, model.Slice: // They are not quantized.
 			continue
 		}
 		s, ok := schemeOf(m.level.Weights, e.options.Activations)
 		switch {
 		case m.level.Name == "" || m.level.Name == "dense":
-		case !ok || e.staysDense(m.Module):
+		case e.staysDense(m.Module):
+			e.note("the small gates of linear attention (ssm_alpha, ssm_beta) are written in 16 bits, as vLLM needs them")
+		case !ok:
 			other[m.level.Name]++
 		default:
 			if err := e.setScheme(m, s); err != nil {
@@ -167,7 +169,6 @@ func (e *hfExport) noteSchemes(other map[string]int) {
 	}
 	switch {
 	case len(e.schemes) == 0:
-		e.note("compressed-tensors has no scheme for any of the levels: all modules are dense")
 	case slices.ContainsFunc(e.schemes, func(s scheme) bool { return s.format != e.schemes[0].format }):
 		e.result.Format = formatMixed
 	default:

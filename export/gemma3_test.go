@@ -107,7 +107,7 @@ func TestGemma3Pictures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !slices.Contains(inFolder.Notes, noPictures) || !slices.Contains(inFile.Notes, noPictures) {
+	if !slices.Contains(inFolder.Notes, textOnly) || !slices.Contains(inFile.Notes, noPictures) {
 		t.Errorf("notes %q and %q", inFolder.Notes, inFile.Notes)
 	}
 	for _, path := range []string{folder, file} {

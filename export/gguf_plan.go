@@ -44,18 +44,6 @@ func plan(ck *model.Checkpoint, cand model.Variant, o GGUFOptions) (*file, error
 	return f, f.addRotation()
 }
 
-// knownUnits returns the matrices and the sub-blocks of a model as a set.
-func knownUnits(c model.Config) map[string]bool {
-	known := map[string]bool{}
-	for _, m := range c.Matrices() {
-		known[m.Name] = true
-	}
-	for _, unit := range c.SubBlocks() {
-		known[unit] = true
-	}
-	return known
-}
-
 func (p *planner) add(t *tensor) { p.file.tensors = append(p.file.tensors, t) }
 
 // addTensors adds all tensors of the model in the file.

@@ -32,6 +32,8 @@ const (
 	RuntimeVLLM         = "vllm"
 )
 
+const textOnly = "the vision encoder is left out, so this checkpoint handles only text"
+
 // defaultShard is the default of HFOptions.ShardBytes.
 const defaultShard = 5_000_000_000
 
@@ -224,7 +226,7 @@ func newHFExport(ck *model.Checkpoint, cand model.Variant, o HFOptions) (*hfExpo
 	e.result.Dtype, e.result.Format = e.options.Dtype, FormatDense
 	e.result.Notes = sentences(ck.Warnings())
 	if ck.Pictures() {
-		e.note(noPictures)
+		e.note(textOnly)
 	}
 	if err := e.planCache(); err != nil {
 		return nil, err
@@ -269,7 +271,9 @@ func (e *hfExport) measure(dir string) error {
 	})
 }
 
-// note adds a line for the user.
+// note adds a line for the user, unless the result has it already.
 func (e *hfExport) note(format string, args ...any) {
-	e.result.Notes = append(e.result.Notes, fmt.Sprintf(format, args...))
+	if line := fmt.Sprintf(format, args...); !slices.Contains(e.result.Notes, line) {
+		e.result.Notes = append(e.result.Notes, line)
+	}
 }

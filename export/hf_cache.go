@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"path"
-	"strings"
 
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
@@ -41,8 +39,7 @@ func (e *hfExport) cacheArrays() (list []array) {
 		}
 		block, _ := model.BlockOf(cmp.Or(br.KeysFrom, br.Name))
 		peaks := e.options.Cache[e.reduced.Blocks[block]]
-		first := moduleName(e.tensor(br.Modules[0].Name).stored[0])
-		of := strings.TrimSuffix(first, path.Ext(first))
+		of := e.out.CacheModule(br.Block)
 		scale := func(name string, peaks []float32) array {
 			return array{name: of + name, dtype: "F32", shape: []int{1}, write: writeFloats([]float32{packed.ScaleE4M3(peaks)})}
 		}

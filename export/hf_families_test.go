@@ -139,10 +139,22 @@ func TestCheckpointWithFewerExperts(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "model.gguf")
 			_, err := FewerExperts(file, ck, keep, GGUFOptions{})
 			require.NoError(t, err)
-			smaller, err := ck.WithExperts(keep)
+			whole := filepath.Join(t.TempDir(), "whole.gguf")
+			_, err = GGUF(whole, ck, nil, GGUFOptions{})
+			require.NoError(t, err)
+			smaller, err := openModel(t, whole).WithExperts(keep)
 			require.NoError(t, err)
 			_, got := write(t, smaller, nil, HFOptions{Dtype: "F32"})
 			assert.InDeltaSlice(t, logProbs(t, openModel(t, file), nil), logProbs(t, got, nil), 1e-4)
 		})
+	}
+}
+
+func TestCacheScalesOfEveryFamily(t *testing.T) {
+	for _, family := range modeltest.Checkpoints() {
+		ck, peak := openModel(t, family.Write(t)), model.CachePeaks{Keys: []float32{7}, Values: []float32{14}}
+		_, got := write(t, ck, nil, HFOptions{Runtime: RuntimeVLLM, Cache: slices.Repeat([]model.CachePeaks{peak}, ck.Config().Layers)})
+		assert.Contains(t, got.CachePeaks(), peak, family.Name)
+		assert.Len(t, got.CachePeaks(), got.Config().Layers, family.Name)
 	}
 }

@@ -1,6 +1,7 @@
 package export
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -105,6 +106,13 @@ func (e *hfExport) noteChanges() {
 	if e.out.MTPLayers < e.config.MTPLayers {
 		e.note("the MTP head is left out, since it does not fit the smaller model")
 	}
+	if e.stored[len(e.stored)-1].Sources == nil {
+		e.note("transformers has no text-only class for this model, so the checkpoint has an empty vision encoder: " +
+			"load it with AutoModelForImageTextToText and give it only text")
+	}
+	if e.options.Runtime == RuntimeVLLM && e.out.Experts.Count > 0 {
+		e.note("the experts are stored in vLLM's layout, which transformers may not load")
+	}
 	if e.out.TieEmbeddings != e.config.TieEmbeddings {
 		e.note("the head has a level of its own, so it is no longer tied to the embedding")
 	}
@@ -113,6 +121,10 @@ func (e *hfExport) noteChanges() {
 // checkHeads returns an error if transformers, whose configurations vLLM reads too, refuses the model
 // for the number of heads that the candidate keeps.
 func (e *hfExport) checkHeads() error {
+	if e.options.Runtime == RuntimeVLLM && e.out.Arch == "granitemoe" && e.out.Heads*e.out.HeadDim != e.out.Hidden {
+		return errors.New("vllm ignores head_dim in granitemoe, so the heads must add up to the hidden size: " +
+			"keep all heads, or use --runtime transformers")
+	}
 	err := e.out.CheckHeads(e.config)
 	if err == nil {
 		return nil

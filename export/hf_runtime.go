@@ -18,12 +18,12 @@ import (
 // own name.
 func FusedName(runtime string, m model.Module) string {
 	switch {
-	case runtime != RuntimeVLLM:
+	case runtime != RuntimeVLLM || model.Kind(m.Name) == "inp_gate": // Gemma 4's per-layer gate has no up matrix.
 	case m.Count > 1:
 		return m.Part + ".experts"
 	case m.Role == model.Q || m.Role == model.K || m.Role == model.V:
 		return m.Part + ".qkv_proj"
-	case m.Role == model.QKV || m.Role == "output_gate":
+	case m.Role == model.QKV || m.Role == model.OutputGate:
 		return m.Part + ".in_proj_qkvz"
 	case m.Role == model.Gate || m.Role == model.Up:
 		return m.Part + ".gate_up_proj"
@@ -37,13 +37,15 @@ func (e *hfExport) staysDense(m model.Module) bool {
 	return e.options.Runtime == RuntimeVLLM && slices.Contains([]model.Role{"alpha", "beta", "beta_alpha"}, m.Role)
 }
 
-// checkQuantizable returns an error if the runtime loads a module in no scheme at all.
-func (e *hfExport) checkQuantizable(m *hfTensor) error {
+// checkQuantizable returns an error if the runtime loads the model in no scheme at all. transformers
+// expands quantized experts to 16 bits, assumes one scheme for all of them, and fails on dense experts
+// beside quantized attention.
+func (e *hfExport) checkQuantizable() error {
 	switch {
 	case e.options.Runtime == RuntimeVLLM:
-	case m.Count > 1:
+	case e.config.Experts.Count > 0:
 		return errors.New("transformers cannot keep the experts of an MoE model quantized")
-	case m.stored[0].Transposed:
+	case e.modules[0].stored[0].Transposed:
 		return fmt.Errorf("transformers cannot load quantized weights into the Conv1D modules of %s", e.config.Arch)
 	}
 	return nil
@@ -52,8 +54,8 @@ func (e *hfExport) checkQuantizable(m *hfTensor) error {
 // checkScheme returns an error if the runtime does not load a module in the scheme of a level.
 func (e *hfExport) checkScheme(m *hfTensor, s scheme, level string) error {
 	what := level + " of " + m.unit
-	if err := e.checkQuantizable(m); err != nil {
-		return fmt.Errorf("%w (%s): use --runtime vllm, a GGUF file, or --simulated to write 16-bit weights", err, what)
+	if err := e.checkQuantizable(); err != nil {
+		return fmt.Errorf("%w: use --runtime vllm, a GGUF file, or --simulated to write 16-bit weights", err)
 	}
 	switch {
 	case !keepsGroups(m.stored[0], s.span(m.Cols)):

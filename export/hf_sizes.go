@@ -25,11 +25,11 @@ func HFBytes(ck *model.Checkpoint, o HFOptions) (HFSizes, error) {
 	if err != nil {
 		return HFSizes{}, fmt.Errorf("export: %w", err)
 	}
+	if err := e.checkQuantizable(); err != nil {
+		return HFSizes{}, fmt.Errorf("export: %w: use --deployable vllm or gguf", err)
+	}
 	s := HFSizes{Fixed: fileBytes(e.arrays()), of: e}
 	for _, m := range s.Modules() {
-		if err := e.checkQuantizable(e.units[m.Name]); err != nil {
-			return HFSizes{}, fmt.Errorf("export: %w: use --deployable vllm or gguf", err)
-		}
 		s.Fixed -= s.Dense(m)
 	}
 	return s, nil
@@ -80,7 +80,9 @@ func HFPlan(ck *model.Checkpoint, cand model.Variant, o HFOptions) (int64, error
 // Level returns the size of a module at a level, or an error if the runtime does not load it.
 func (s HFSizes) Level(m model.Module, l level.Level) (int64, error) {
 	layout, integers := l.Integers()
-	absorbs := func(br model.Branch) bool { return br.Name == s.of.units[m.Name].Part && s.of.absorbsFactors(br) }
+	absorbs := func(br model.Branch) bool {
+		return slices.Contains(br.Modules, s.of.units[m.Name].Module) && s.of.absorbsFactors(br)
+	}
 	switch {
 	case l.Dense():
 		return s.Dense(m), nil
@@ -91,7 +93,7 @@ func (s HFSizes) Level(m model.Module, l level.Level) (int64, error) {
 	case !integers:
 		return 0, fmt.Errorf("export: compressed-tensors has no form for %v", l)
 	case l.Method().Name == "smooth" && !slices.ContainsFunc(s.of.out.Branches(), absorbs):
-		return 0, fmt.Errorf("export: the norm before %s cannot absorb the scales of %v: use int8", m.Part, l)
+		return 0, fmt.Errorf("export: the norm before %s cannot absorb the scales of %v: use int8", m.Name, l)
 	}
 	return s.Integers(m, layout, l.RoundsInputs())
 }

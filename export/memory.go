@@ -172,9 +172,9 @@ func (h Holding) At(n int, keys, values CacheType) (Memory, error) {
 
 // pages returns what vLLM needs for one text: pages of its tokens, and one page that stays free.
 func (h Holding) pages(n int, keys, values CacheType) Memory {
-	m := Memory{Weights: h.weights}
+	m := Memory{Weights: h.weights, Cache: h.state}
 	if keys.Quantized() {
-		m.Cache = h.scales
+		m.Cache += h.scales
 	}
 	for _, l := range h.layers {
 		room := n

@@ -2,9 +2,8 @@ package model
 
 import (
 	"encoding/json"
+	"fmt"
 	"math"
-	"path"
-	"strings"
 
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/packed"
@@ -31,13 +30,20 @@ func (c *cacheJSON) check() error {
 // ones that each block's scales leave room for; nil if it does not.
 func (c *Checkpoint) CachePeaks() []CachePeaks { return c.cache }
 
+// CacheModule returns the module of a checkpoint that has the k_scale and v_scale of a block.
+func (c Config) CacheModule(block int) string {
+	if c.family() == &gpt2 { // vLLM appends the inner ".attn" itself only to names that do not end in it.
+		return fmt.Sprint(c.blockPrefix(), block, ".attn.attn")
+	}
+	return SubBlock(block, Attention)
+}
+
 // takeCache reads the scales of the cache and removes them from the tensors of the model. A scale
 // that is missing is 1, as in vLLM.
 func (c *Checkpoint) takeCache() error {
 	c.cache = make([]CachePeaks, c.config.Layers)
 	for i := range c.cache {
-		output := c.config.FolderTensor(ggml.of(i, ggmlRoles[O])).Name
-		of := strings.TrimSuffix(output, path.Ext(output))
+		of := c.config.CacheModule(i)
 		for end, to := range map[string]*[]float32{".k": &c.cache[i].Keys, ".v": &c.cache[i].Values, ".q": nil} {
 			name, scale := of+end+"_scale", []float32{1}
 			if t, ok := c.tensors[name]; ok {

@@ -40,7 +40,7 @@ func (c *Checkpoint) RoundedInputs(module string) string {
 			return format
 		}
 	}
-	return ""
+	return c.inputs[module]
 }
 
 // findInputs finds the formats of the inputs of compressed modules, if any are rounded. Groups name

@@ -92,8 +92,8 @@ func (c Config) ExpertOutputs() []Module {
 }
 
 // WithExperts returns a view of the model with only some experts, for an export as a Hugging Face
-// checkpoint. keep lists them for each block, and every list must have the same length. The view has
-// no [Checkpoint.Parts], and is valid until c is closed.
+// checkpoint. keep lists them for each block, and every list must have the same length. The view is
+// valid until c is closed. Its [Checkpoint.Parts] and metadata still describe the source.
 func (c *Checkpoint) WithExperts(keep map[int][]int) (*Checkpoint, error) {
 	n := len(keep[0])
 	if c.config.Listed() || n < 2 {
@@ -101,7 +101,7 @@ func (c *Checkpoint) WithExperts(keep map[int][]int) (*Checkpoint, error) {
 	}
 	view := c.view()
 	view.config.Experts.Count = n
-	view.config, view.tensors, view.parts = view.config.withPlainTable(), maps.Clone(c.tensors), nil
+	view.config, view.tensors = view.config.withPlainTable(), maps.Clone(c.tensors)
 	for _, spec := range view.config.Tensors() {
 		t := c.tensors[spec.Name]
 		if elements(spec.Shape) == elements(t.Shape) {

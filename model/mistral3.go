@@ -28,6 +28,7 @@ func mistral3Params(p *params) {
 	p.uniformWindow()
 
 	s := or(p.RopeScaling, RopeScaling{})
+	p.row(param{json: "llama_4_scaling"}) // vLLM's copy of llama_4_scaling_beta
 	p.row(param{gguf: "attention.temperature_scale", value: &s.QueryGrowth, optional: true})
 	switch p.dir {
 	case fromJSON:

@@ -84,7 +84,7 @@ func (p *params) checkUnknownJSON() {
 	var unknown, arithmetic []string
 	for _, m := range p.json {
 		switch {
-		case p.known[m.Key] || idleJSON.MatchString(m.Key) || switchedOff.Match(m.Value):
+		case p.known[m.Key] || m.Key == exactKey || idleJSON.MatchString(m.Key) || switchedOff.Match(m.Value):
 		case arithmeticJSON.MatchString(m.Key):
 			unknown, arithmetic = append(unknown, m.Key), append(arithmetic, m.Key)
 		case p.of.units == tensorNames: // Checkpoints of the older families are full of harmless notes.

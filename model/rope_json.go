@@ -146,7 +146,7 @@ func (c Config) ropeJSON() (any, error) {
 		return o, nil
 	}
 	want := c.InvFreq()
-	for _, original := range []int{8192, 4096, 2048, 16384, 32768, 65536, 131072} {
+	for _, original := range []int{8192, 4096, 2048, 16384, 32768, 65536, 131072, 1024, 512, 256, 128, 64, 32} {
 		try := c
 		try.RopeScaling = &RopeScaling{Type: "llama3", Factor: float64(slices.Max(s.Factors)), LowFreqFactor: 1, HighFreqFactor: 4, OriginalMaxPositions: original}
 		if slices.EqualFunc(want, try.InvFreq(), func(a, b float32) bool { return a-b <= 1e-5*b && b-a <= 1e-5*b }) {

@@ -87,6 +87,9 @@ func (c Config) CheckpointJSON(o ordered.Object, vllm bool) (_ ordered.Object, e
 	if !c.describedBy(o) {
 		o, err = c.UpdatedJSON(o)
 	}
+	if s := c.RopeScaling; s != nil && s.QueryGrowth != 0 { // vLLM ignores it in rope_parameters.
+		o.Set("llama_4_scaling", map[string]any{"beta": float32(s.QueryGrowth), "original_max_position_embeddings": s.OriginalMaxPositions})
+	}
 	switch {
 	case f.container == nil:
 	case vllm:

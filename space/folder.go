@@ -77,7 +77,7 @@ func fusedModules(sizes *export.HFSizes, job jobs.Run) (names []string, fused ma
 }
 
 // CheckTypes returns an error if the types of a folder's job leave some modules nothing but dense,
-// since the groups of the others do not divide their rows. Runs that began so go on.
+// since the runtime loads none of the others there. Runs that began so go on.
 func CheckTypes(s *search.Space, job jobs.Run) error {
 	if job.Deployable != jobs.DeployableVLLM && job.Deployable != jobs.DeployableTransformers || len(job.Types) < 2 {
 		return nil
@@ -91,9 +91,9 @@ func CheckTypes(s *search.Space, job jobs.Run) error {
 	if len(only) == 0 {
 		return nil
 	}
-	return fmt.Errorf("--types: %d of %d matrices, such as %s, could only be dense, since the groups of the other "+
-		"types do not divide their rows: add a type with smaller groups, or 4b-gall-sym, which has none",
-		len(only), len(s.Units), only[0])
+	return fmt.Errorf("--types: %d of %d matrices, such as %s, could only be dense, since %s does not load the other "+
+		"types there, or their groups do not divide the rows: add a type with smaller groups, or 4b-gall-sym, which has none",
+		len(only), len(s.Units), only[0], job.Deployable)
 }
 
 // hfTypes returns the levels for the types of a job. It is an error if they are of two libraries,

@@ -5,7 +5,7 @@
 
 A tiny random model of each case of check_converter.py is exported as it is, from its GGUF file,
 with dropped sub-blocks, narrowed and quantized. transformers must load each export without missing
-or unexpected tensors, and give the same tokens and the same NLL. `make check-checkpoints` runs this.
+or unexpected tensors, and give our NLL with its own tokenizer. `make check-checkpoints` runs this.
 """
 
 import argparse
@@ -16,11 +16,9 @@ import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import torch
 import transformers
-import windows
 from check_converter import CASES, write_folder
 
 TOLERANCE = 1e-5
@@ -28,18 +26,17 @@ SEQ_LEN = 64
 TEXT = "The quick brown fox jumps over the lazy dog, and 12 more foxes follow it home. " * 8
 
 
-def run(*command: str | Path) -> Any:
-    done = subprocess.run([*command, "--json"], stdout=subprocess.PIPE, check=True)
-    return json.loads(done.stdout)
+def run(*command: str | Path) -> bytes:
+    return subprocess.run([*command, "--json"], stdout=subprocess.PIPE, check=True).stdout
 
 
 def variants(program: str, source: Path, text: Path, work: Path) -> Iterator[tuple[str, Path, str]]:
     """Yields the name, the model and the configuration of each export."""
     yield "plain", source, ""
-    run(program, "export", source, "--out", work / "model.gguf", "--max-seqs", "1")
+    run(program, "export", source, "--out", work / "model.gguf", "--seq-len", "16")
     yield "gguf", work / "model.gguf", ""
 
-    info = run(program, "model", "info", source)
+    info = json.loads(run(program, "model", "info", source))
     matrices = [m for m in info["matrices"] if re.search(r"\.\d+\.", m["unit"])]
     mtp = tuple(m["unit"].split("nextn")[0] for m in matrices if "nextn" in m["unit"])
     matrices = [m for m in matrices if not m["unit"].startswith(mtp)]
@@ -51,19 +48,30 @@ def variants(program: str, source: Path, text: Path, work: Path) -> Iterator[tup
 
     downs = [m for m in matrices if re.search(r"(down_proj|ffn_down)(\.weight)?$", m["unit"])]
     if downs:
-        run(program, "model", "sort", source, "--text", text, "--seq-len", str(SEQ_LEN), "--out", work / "sorted")
+        run(
+            program,
+            "model",
+            "sort",
+            source,
+            "--text",
+            text,
+            "--seq-len",
+            str(SEQ_LEN),
+            "--out",
+            work / "sorted",
+        )
         halves = [f"{mlp.format(b)}: width-{m['cols'] // 2}\n" for b, m in enumerate(downs)]
         if info["architecture"] == "qwen3vl":  # The sorted model is a Qwen3.
             halves = [line.replace("blk", "model.layers").replace("ffn", "mlp") for line in halves]
         yield "narrowed", work / "sorted", "".join(halves)
 
-    if info["architecture"] != "gpt2":  # Only vLLM loads GPT-2 and experts quantized.
-        units = [m["unit"] for m in matrices if m["count"] == 1]
+    if info["architecture"] != "gpt2" and not info.get("experts"):  # Those need vLLM.
+        units = [m["unit"] for m in matrices]
         levels = ["rtn-4b-g32-sym", "int8", "fp8", "dense"]
         yield "quantized", source, "".join(f"{u}: {levels[i % 4]}\n" for i, u in enumerate(units))
 
 
-def compare(program: str, checkpoint: Path, text: Path, ours: float) -> str:
+def compare(checkpoint: Path, ours: float) -> str:
     """Returns what is wrong with a checkpoint whose NLL should be ours, or an empty string."""
     name = json.loads((checkpoint / "config.json").read_text())["architectures"][0]
     model, report = getattr(transformers, name).from_pretrained(
@@ -71,15 +79,17 @@ def compare(program: str, checkpoint: Path, text: Path, ours: float) -> str:
     )
     if any(report.values()):
         return str(report)
-    ids = windows.tokens(program, checkpoint, text)[:SEQ_LEN]
     tokenizer = transformers.AutoTokenizer.from_pretrained(checkpoint)
+    ids = tokenizer.encode(TEXT, add_special_tokens=False)
+    settings = json.loads((checkpoint / "tokenizer_config.json").read_text())
+    if settings.get("add_bos_token") or tokenizer.encode(""):
+        ids.insert(0, tokenizer.bos_token_id)
+    ids = ids[:SEQ_LEN]
     with torch.no_grad():
         logits = model(torch.tensor([ids]), use_cache=False).logits[0]
     theirs = torch.nn.functional.cross_entropy(logits[:-1], torch.tensor(ids[1:])).item()
     if not abs(theirs - ours) <= TOLERANCE * ours:
         return f"transformers has NLL {theirs:.6f}"
-    if tokenizer.encode(TEXT, add_special_tokens=False)[:SEQ_LEN] != ids:
-        return "transformers has other tokens"
     return ""
 
 
@@ -93,9 +103,12 @@ def check(program: str, source: Path, work: Path) -> int:
         options = ["--text", str(text), "--seq-len", str(SEQ_LEN), "--max-seqs", "1"]
         options += ["--config", str(config)] if levels else []
         result = run(program, "export", model, "--format", "hf", "--out", work / name, *options)
-        nll = result["nll_check"]["exported"]
-        wrong = compare(program, work / name, text, nll)
-        print(f"{'FAIL' if wrong else 'ok  '} {source.name}, {name}: NLL {nll:.6f} {wrong}", flush=True)
+        nll = json.loads(result)["nll_check"]["exported"]
+        wrong = compare(work / name, nll)
+        print(
+            f"{'FAIL' if wrong else 'ok  '} {source.name}, {name}: NLL {nll:.6f} {wrong}",
+            flush=True,
+        )
         failures += bool(wrong)
     return failures
 

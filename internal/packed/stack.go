@@ -6,9 +6,8 @@ import (
 )
 
 // Stack returns the matrix of the rows of several matrices of the same form, one below the other.
-// It is for forms whose rows are stored one by one: ggml's blocks, bit masks, and integers in groups or rows.
-// With zero points, all matrices but the last must have a multiple of 8 rows, so that each of their
-// parts ends with a whole byte.
+// It is for forms whose rows are stored one by one: ggml's blocks, bit masks, FP8, and integers in
+// groups or rows. In other forms, all matrices but the last must have a multiple of 8 rows.
 func Stack(parts []Matrix) (Matrix, error) {
 	if len(parts) == 1 {
 		return parts[0], nil
@@ -28,16 +27,25 @@ func Stack(parts []Matrix) (Matrix, error) {
 			return nil, fmt.Errorf("packed: a matrix of %d columns in form %s below one of %d in form %s", c, p.Format(), cols, parts[0].Format())
 		}
 		switch p.(type) {
-		case *GGML, *Affine, *Bitmask: // Each row begins at a byte.
+		case *GGML, *Affine, *Bitmask, *FP8, *Grouped:
 		default:
 			if i < len(parts)-1 && n%8 != 0 {
 				return nil, fmt.Errorf("packed: %d rows above others, want a multiple of 8", n)
 			}
 		}
-		rows += n
+		_, grouped := p.(*Grouped)
 		for k, part := range p.Parts() {
-			all[k].Data = append(all[k].Data, part.Data...)
+			bits := rowBits(p, part)
+			if !grouped || rows*bits%8 == 0 { // Only a row of zero points can begin within a byte.
+				all[k].Data = append(all[k].Data, part.Data...)
+				continue
+			}
+			all[k].Data = append(all[k].Data, make([]byte, ((rows+n)*bits+7)/8-len(all[k].Data))...)
+			for r := range n {
+				copyBits(all[k].Data, (rows+r)*bits, part.Data, r*bits, bits)
+			}
 		}
+		rows += n
 	}
 	return Unpack(parts[0].Format(), rows, cols, all)
 }
@@ -47,16 +55,22 @@ func Reorder(m Matrix, to []int) (Matrix, error) {
 	rows, cols := m.Shape()
 	parts := slices.Clone(m.Parts())
 	for k, part := range parts {
-		bits := 8 * len(part.Data) / rows // of a row
-		if g, ok := m.(*Grouped); ok && part.Name == "zeros" {
-			bits = g.layout.Groups(cols) * g.layout.Bits // the last byte may be padded
-		}
+		bits := rowBits(m, part)
 		parts[k].Data = make([]byte, len(part.Data))
 		for i, row := range to {
 			copyBits(parts[k].Data, row*bits, part.Data, i*bits, bits)
 		}
 	}
 	return Unpack(m.Format(), rows, cols, parts)
+}
+
+// rowBits returns the number of bits that a row has in a part of a matrix.
+func rowBits(m Matrix, part Part) int {
+	rows, cols := m.Shape()
+	if g, ok := m.(*Grouped); ok && part.Name == "zeros" {
+		return g.layout.Groups(cols) * g.layout.Bits // The last byte may be padded.
+	}
+	return 8 * len(part.Data) / rows
 }
 
 // copyBits copies n bits to a place that has zeros. Bits count from the lowest of each byte.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
@@ -57,11 +58,24 @@ func TestStack(t *testing.T) {
 	}
 	a, _ := randomGrouped(r, 8, 83, Layout{4, 16, false})
 	b, _ := randomGrouped(r, 8, 83, Layout{3, 16, false})
-	c, _ := randomGrouped(r, 7, 83, Layout{4, 16, false})
-	for _, bad := range [][]Matrix{{a, b}, {c, a}} {
-		if _, err := Stack(bad); err == nil {
-			t.Errorf("%s below %s is taken", bad[1].Format(), bad[0].Format())
-		}
+	if _, err := Stack([]Matrix{a, b}); err == nil {
+		t.Errorf("%s below %s is taken", b.Format(), a.Format())
+	}
+}
+
+// TestStackWithinBytes stacks matrices whose zero points do not end with a whole byte.
+func TestStackWithinBytes(t *testing.T) {
+	const rows, cols = 7, 48
+	part, _ := randomGrouped(rand.New(rand.NewPCG(3, 9)), rows, cols, Layout{3, 16, false})
+	stack, err := Stack([]Matrix{part, part, part})
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, got := make([]float32, rows*cols), make([]float32, 3*rows*cols)
+	part.DecodeRows(0, rows, want)
+	stack.DecodeRows(0, 3*rows, got)
+	if !slices.Equal(got, slices.Repeat(want, 3)) {
+		t.Errorf("got %v, want three times %v", got, want)
 	}
 }
 

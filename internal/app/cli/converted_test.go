@@ -102,10 +102,10 @@ func TestConvertedRefusals(t *testing.T) {
 	require.NoError(t, os.WriteFile(text, []byte(strings.Repeat("The quick brown fox jumps over 13 lazy dogs. ", 100)), 0o644))
 	object(t, env, "export", mixture, "--text", text, "--seq-len", "32", "--max-seqs", "2", "--imatrix", importance)
 	for want, args := range map[string][]string{
-		"use --heal-method scales":                          {"run", "--model", mixture, "--bpw", "5", "--deployable", "vllm", "--heal", "best", "--heal-method", "lora"},
-		"nas cannot make a mixture":                         {"nas", "--model", mixture},
-		"qwen35moe can only be exported as GGUF or for MLX": {"run", "--model", mixture, "--bpw", "5", "--deployable", "vllm"},
-		"which has no experts":                              {"run", "--model", all["qwen3_5"].Folder(t), "--size", "Q4_K_M", "--imatrix", importance},
+		"use --heal-method scales":             {"run", "--model", mixture, "--bpw", "5", "--deployable", "vllm", "--heal", "best", "--heal-method", "lora"},
+		"nas cannot make a mixture":            {"nas", "--model", mixture},
+		"transformers cannot keep the experts": {"run", "--model", mixture, "--bpw", "5", "--deployable", "transformers"},
+		"which has no experts":                 {"run", "--model", all["qwen3_5"].Folder(t), "--size", "Q4_K_M", "--imatrix", importance},
 	} {
 		r := call(t, env, append(args, "--text", text, "--seq-len", "32")...)
 		require.NotEqual(t, exitOK, r.code)

@@ -44,7 +44,7 @@ func TestExportExperts(t *testing.T) {
 		"needs --experts":                         {mixture, "--importance-from", text},
 		"leave one out":                           {mixture, "--experts", "1", "--text", text, "--importance-from", text},
 		"leave out --bank, --config":              {mixture, "--experts", "1", "--text", text, "--bank", dir, "--config", text},
-		"--format gguf, not hf":                   {mixture, "--experts", "1", "--text", text, "--format", "hf"},
+		"--format gguf or hf, not mlx":            {mixture, "--experts", "1", "--text", text, "--format", "mlx"},
 		"the model has no experts":                {modeltest.Folder(t), "--experts", "1", "--text", text},
 	} {
 		r := call(t, env, append([]string{"export", "--out", filepath.Join(dir, "new.gguf")}, args...)...)
