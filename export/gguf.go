@@ -23,6 +23,9 @@ type GGUFOptions struct {
 	// empty for the one that represents all their values exactly. If neither does, empty means f16
 	// if the values are in its range.
 	Dense string
+	// LargeInputs names the units that are written in bf16 instead of f16. llama.cpp converts the inputs
+	// of an f16 matrix to f16, and the inputs of these would overflow.
+	LargeInputs map[string]bool
 	// Simulated writes levels that no type of ggml stores, such as sparse ones, as 16-bit numbers.
 	// The file then computes what was evaluated, but is as large as a dense one.
 	Simulated bool

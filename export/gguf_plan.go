@@ -211,10 +211,10 @@ func (p *planner) unsupported(t *tensor, l model.Replacement) error {
 // plain writes a tensor in 16 bits.
 func (p *planner) plain(t *tensor, w model.Weights, rows order) {
 	t.kind, t.content = packed.F16, floatRows{name: t.unit, weights: w, order: rows}
-	switch p.o.Dense {
-	case "bf16":
+	switch {
+	case p.o.Dense == "bf16" || p.o.LargeInputs[t.unit]:
 		t.kind = packed.BF16
-	case "":
+	case p.o.Dense == "":
 		t.decide = func() packed.GGMLType { return halfType(w) }
 	}
 }

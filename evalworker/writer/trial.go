@@ -71,7 +71,7 @@ func try(ctx context.Context, o evaluator.Options, path string, window []int32, 
 	case errors.Is(err, fault.ErrNotFinite):
 		return nil, fmt.Errorf("writer: %s cannot run the file, which was removed: %w; the usual cause "+
 			"is large activations entering a matrix in q4_1 or q5_1 (on a GPU also "+
-			"q4_0, q5_0, q2_K, q4_K or q5_K): leave these types out of --types or --config", runtime, err)
+			"q4_0, q5_0, q2_K, q4_K or q5_K): leave these types out of --types or --config; for f16 matrices, export with --dense bf16", runtime, err)
 	case err != nil: // llama.cpp may be missing, or older than the model
 		return &Trial{Runtime: runtime, Skipped: err.Error()}, nil
 	}

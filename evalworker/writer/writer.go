@@ -289,8 +289,12 @@ func write(ctx context.Context, in Input, path string, x *Subject, cand model.Va
 	progress := progressOf(ctx, report)
 	switch in.Format {
 	case FormatGGUF:
+		large, err := in.largeInputs(ctx, x)
+		if err != nil {
+			return exported{}, err
+		}
 		o := in.gguf()
-		o.Progress = progress
+		o.Progress, o.LargeInputs = progress, large
 		res, err := export.GGUF(path, ck, cand, o)
 		if err != nil {
 			return exported{}, fault.Mark(fault.ErrJob, err)
