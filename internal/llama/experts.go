@@ -19,7 +19,7 @@ func (s *Server) Experts(a ExpertsArgs, out *[]Contribution) error {
 				return true, nil
 			}
 			now.addTo(out)
-			now = expertOutputs{name: c.Name(t.source(0)), rows: routed(t, int(t.source(0).shape()[2]))}
+			now = expertOutputs{name: c.Name(t.source(0)), rows: routed(t.source(1), t.source(2), int(t.source(0).shape()[2]))}
 		case now.node == 0 || t.source(0) != now.node:
 			return false, nil
 		case op != "MUL" && op != "ADD_ID": // it takes what experts add as it is

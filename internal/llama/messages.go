@@ -40,6 +40,8 @@ type Library struct {
 	Folder  string   `json:"folder"`
 	Version string   `json:"version"` // of llama.cpp, and of ggml
 	Devices []Device `json:"devices"`
+	// StopsEarly is set if [MethodWatch] computes the model only as far as the watched inputs.
+	StopsEarly bool `json:"-"`
 }
 
 // Device is something that llama.cpp computes on.
@@ -75,6 +77,8 @@ type Weight struct {
 	Name  string
 	Type  int32 // ggml's number of the type in which it was loaded
 	Bytes int64
+	// SharesInput is set if the model multiplies an earlier weight by the same input.
+	SharesInput bool
 }
 
 // RowsAtOnce is the largest number of positions that are computed at a time: it bounds the memory

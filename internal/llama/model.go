@@ -28,16 +28,18 @@ type loaded struct {
 	length  int // tokens in its memory
 	cache   CacheArgs
 
-	weights map[string][]tensor // several where devices have copies, as of a head that is the embedding too
-	names   []string            // of the weights, in the order of their first use
-	watch   watcher
-	err     error // of the watcher
+	weights  map[string][]tensor // several where devices have copies, as of a head that is the embedding too
+	names    []string            // of the weights, in the order of their first use
+	products []product           // in the order of the graph
+	watch    watcher
+	err      error // of the watcher
 
 	cpu        *computer
 	beforeGELU map[string]bool // names of the nodes that GELU reads, if it is to be corrected
 }
 
 // watcher sees the nodes of a graph before and, if it returned true then, after they are computed.
+// Returning false after a node ends the graph; see [stopsEarly].
 type watcher func(t tensor, before bool) (bool, error)
 
 // loadModel loads a model on a device. The CPU takes all that a GPU cannot.
@@ -84,6 +86,9 @@ func (m *loaded) find(names []string) error {
 	}
 	return m.run(make([]int32, 8), func(t tensor, _ bool) (bool, error) {
 		m.noteGELU(t)
+		if isProduct(t) && known[c.Name(t.source(0))] {
+			m.products = append(m.products, product{c.Name(t.source(0)), t.source(1), c.Name(t.source(1))})
+		}
 		for i := range operands {
 			w := t.source(i)
 			if w == 0 {

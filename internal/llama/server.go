@@ -75,6 +75,7 @@ func (s *Server) Open(folder string, out *Library) error {
 		return err
 	}
 	*out = Library{Folder: folder, Version: strings.TrimSpace(c.Version() + ", ggml " + c.GGMLVersion())}
+	out.StopsEarly = stopsEarly()
 	for i := range c.Devices() {
 		d := c.Device(i)
 		var free, total uintptr
@@ -119,7 +120,7 @@ func (s *Server) Load(a LoadArgs, out *[]Weight) error {
 	}
 	for _, name := range m.names {
 		w := m.weights[name][0]
-		*out = append(*out, Weight{Name: name, Type: w.kind(), Bytes: int64(c.Bytes(w))})
+		*out = append(*out, Weight{Name: name, Type: w.kind(), Bytes: int64(c.Bytes(w)), SharesInput: m.sharesInput(name)})
 	}
 	return nil
 }
@@ -255,7 +256,7 @@ func (s *Server) Sums(a SumsArgs, out *Floats) error {
 	if of == nil || a.Expert < 0 || a.Expert >= len(of.sums) || a.From < 0 || a.To < a.From || a.To*of.Cols > len(of.sums[a.Expert]) {
 		return errors.New("there are no such sums for " + a.Name)
 	}
-	out.Data = bytesOf(of.sums[a.Expert][a.From*of.Cols : a.To*of.Cols])
+	out.Data = bytesOf(of.rows(a.Expert, a.From, a.To))
 	return nil
 }
 

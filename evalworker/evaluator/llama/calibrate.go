@@ -56,7 +56,7 @@ func (m *Model) together(from, to int, windows [][]int32) int {
 	need := int64(0)
 	for b := from; b < to; b++ {
 		for _, unit := range m.config.Matrices() {
-			if unit.Block == b && unit.Input == unit.Name { // once for those that share their input
+			if unit.Block == b && !m.weights[unit.Tensor].SharesInput {
 				need += 4 * int64(unit.Cols) * int64(unit.Cols)
 				if m.hasOwnGrams(unit, windows) {
 					need += 4 * int64(unit.Count) * int64(unit.Cols) * int64(unit.Cols)
@@ -68,6 +68,48 @@ func (m *Model) together(from, to int, windows [][]int32) int {
 		}
 	}
 	return to
+}
+
+// CalibrationWork estimates the multiply-adds of [Model.Calibrate] on all blocks, relative to those
+// of scoring the same windows.
+func (m *Model) CalibrationWork(windows [][]int32) float64 {
+	layers := m.config.Layers
+	work := m.gramWork(windows)
+	for block := 0; block <= layers; {
+		block = m.together(block, layers+1, windows)
+		if m.child.Library.StopsEarly {
+			work += m.forwardWork(min(block, layers))
+		} else {
+			work += m.forwardWork(layers + 1)
+		}
+	}
+	return work / m.forwardWork(layers+1)
+}
+
+// forwardWork returns the multiply-adds per token in the first blocks, of which the head is one.
+func (m *Model) forwardWork(blocks int) (work float64) {
+	for _, unit := range m.units {
+		if unit.Block >= 0 && unit.Block < blocks {
+			work += float64(m.config.ActiveWeights(unit))
+		}
+	}
+	return work
+}
+
+// gramWork returns the multiply-adds per token for the Gram matrices of all blocks.
+func (m *Model) gramWork(windows [][]int32) (work float64) {
+	const triangle = 0.7 // of a square, with the time to transpose the inputs and add the products
+	for _, unit := range m.units {
+		if unit.Block < 0 || m.weights[unit.Tensor].SharesInput {
+			continue
+		}
+		inputs := float64(m.config.ActiveWeights(unit)) / float64(unit.Rows/max(1, unit.Count))
+		if m.hasOwnGrams(unit, windows) {
+			inputs *= 2
+		}
+		work += triangle * inputs * float64(unit.Cols)
+	}
+	return work
 }
 
 // hasOwnGrams reports whether a unit is a stack whose experts get Gram matrices of their own.
