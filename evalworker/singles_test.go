@@ -15,6 +15,8 @@ import (
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/runtest"
+	"github.com/paretopress/paretopress/internal/durable"
+	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/llama/llamatest"
 	"github.com/paretopress/paretopress/internal/modeltest"
@@ -32,6 +34,26 @@ func TestMain(m *testing.M) {
 // llama.cpp calibrates, prices and scores it, and its file is read back.
 func TestMixtureIsSearched(t *testing.T) {
 	modeltest.Slow(t)
+	for method, corrected := range map[string]int{"groups/1": 0, "singles/1": 16} {
+		t.Run(method, func(t *testing.T) { searchMixture(t, method, corrected) })
+	}
+}
+
+// beginWithMethod prepares a run as a release with the given method for KL costs did. Its bank
+// is left with the samples directory of the current method, which must not be in its way.
+func beginWithMethod(t *testing.T, folder string, o Options, method string) {
+	w := NewWorkbench(o)
+	defer func() { _ = w.Close() }()
+	_, err := w.Prepare(t.Context(), payload.PrepareInput{Folder: folder}, runtest.Quiet)
+	require.NoError(t, err)
+	prepared, err := rundir.ReadPrepared(folder)
+	require.NoError(t, err)
+	require.Equal(t, "groups/1", prepared.Prices)
+	prepared.Prices = method
+	runtest.WriteFile(t, filepath.Join(folder, jobdir.Prepared), durable.EncodeJSON(prepared))
+}
+
+func searchMixture(t *testing.T, method string, corrected int) {
 	o := Options{Threads: 1, Evaluators: map[string]evaluator.Loader{llama.Name: llama.Loader(llama.Options{Folder: llamatest.Libraries(t)})}}
 	path := filepath.Join(t.TempDir(), "m.gguf")
 	runtest.WriteFile(t, path, modeltest.Mixture().Bytes())
@@ -39,6 +61,7 @@ func TestMixtureIsSearched(t *testing.T) {
 		j.Method, j.QuantMethod, j.Group, j.Target, j.Deployable = jobs.MethodGuided, "", 0, "size=500kB", jobs.DeployableGGUF
 		j.Types = []string{"q8_0", "q4_K", "q3_K", "iq3_xxs", "q2_K", "iq2_s"}
 	})
+	beginWithMethod(t, folder, o, method)
 	if _, err := RunLocal(t.Context(), folder, 0, o, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -48,8 +71,8 @@ func TestMixtureIsSearched(t *testing.T) {
 	}
 	if r, err := rundir.OpenSearch(folder); err != nil {
 		t.Error(err)
-	} else if at := modulesWithFactors(t, r); at != len(r.Space.Units) {
-		t.Errorf("the prices of %d of %d matrices are corrected", at, len(r.Space.Units))
+	} else if at := modulesWithFactors(t, r); at != corrected {
+		t.Errorf("the prices of %d matrices are corrected, want %d", at, corrected)
 	}
 	best, err := front.Lookup("best")
 	if err != nil {

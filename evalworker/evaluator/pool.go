@@ -179,8 +179,8 @@ func (p *Pool) Differentiable(s *Slot) (*Slot, error) {
 }
 
 // Calibrator returns the slot that runs the calibration text: s itself or, if its evaluator
-// computes on the CPU, the engine's slot, which is faster there. A listed model stays with s, as in
-// the runs that began before the engine computed any.
+// computes on the CPU, the engine's slot, which is faster there. A model in the GGUF layout stays
+// with s, because the banks of stored runs are named after what calibrated them.
 func (p *Pool) Calibrator(s *Slot) (*Slot, error) {
 	if s.calibratesItself() {
 		return s, nil

@@ -82,8 +82,7 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 		}
 	}
 	if !whole {
-		// Where llama.cpp scores a listed model, it also calibrates and prices it.
-		p.Prices = price.VersionOf(before, r, !ck.Config().GGUFLayout() || p.Evaluator == "")
+		p.Prices = price.VersionOf(before, r, !ck.Config().Listed())
 	}
 	p.AsLlamaCpp = o.Job.Fold != "" && p.Prices == price.SamplesVersion
 	if p.OnDemand() {

@@ -36,10 +36,10 @@ const (
 // factorLevel is the name under which a bank has the factor that corrects the prices of a module.
 const factorLevel = "factor"
 
-// tightTarget returns the smallest target of a job without gradients if it leaves less than
+// tightTarget returns the smallest target of a run of [singlesVersion] if it leaves less than
 // [tightBits] bits a weight, else nil.
 func tightTarget(r *rundir.Run) (tight *search.Target) {
-	if methodOf(r).gradients || r.Job.Memory != "" { // whose target follows from the prices
+	if !bySingles(r) || r.Job.Memory != "" { // whose target follows from the prices
 		return nil
 	}
 	least := float64(tightBits)
@@ -111,7 +111,7 @@ func (c *costMeasurer) correct(ctx context.Context, text Text) error {
 		parts := unit.Parts()
 		block := c.run.BlockOf(parts[0])
 		places = append(places, search.Place{Role: roleOf(parts[0]), Block: block})
-		unlike, err := needsCalibration(priced, c.bank, parts)
+		unlike, err := c.needsCalibration(priced, parts)
 		if err != nil {
 			return err
 		}
@@ -175,13 +175,13 @@ func (c *costMeasurer) correct(ctx context.Context, text Text) error {
 
 // needsCalibration reports whether levels without calibration say nothing of those that some
 // modules get.
-func needsCalibration(priced map[string]pricing, b *bank.Bank, modules []string) (bool, error) {
+func (c *costMeasurer) needsCalibration(priced map[string]pricing, modules []string) (bool, error) {
 	for _, module := range modules {
 		p := priced[module]
 		if p.base.Dense() {
 			continue
 		}
-		errors, err := b.Costs(errorsText, module)
+		errors, err := c.bank.Costs(errorsText(c.run), module)
 		if err != nil || errors[p.base.Plain().String()].Error > muchWorse*errors[p.base.String()].Error {
 			return true, err
 		}

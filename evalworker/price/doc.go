@@ -4,7 +4,7 @@
 //
 // [Missing] lists the estimates that a bank lacks, [Measure] computes them and [Table] reads them.
 // A run uses one of three methods: gradients on whole matrices, gradients on sampled rows or, if
-// the evaluator has no gradients, scoring the model with one matrix compressed at a time.
+// the evaluator has no gradients, scoring the model with errors in one group of matrices at a time.
 //
 // [SplitMemory] also estimates the cost of quantizing the KV cache, and divides a memory limit
 // between the KV cache and the weights.

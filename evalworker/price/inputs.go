@@ -2,6 +2,8 @@ package price
 
 import (
 	"fmt"
+	"math"
+	"slices"
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
@@ -30,6 +32,40 @@ func addInputCosts(costs map[string]bank.Cost, g evaluator.InputGradient, rows [
 		costs[by.String()] = bank.Cost{Error: squares}
 	}
 	return nil
+}
+
+// addInputErrors is like addInputCosts without gradients: it adds the squared output errors that
+// rounding causes. squares has the sum of squares of each input, or is nil for a lookup table. Row i
+// of base stands for counts[i] rows.
+func addInputErrors(costs map[string]bank.Cost, squares []float64, base *model.Matrix, counts []float64) {
+	columns := make([]float64, base.Cols)
+	for i, w := range base.Data {
+		columns[i%base.Cols] += counts[i/base.Cols] * float64(w) * float64(w)
+	}
+	for _, t := range []packed.GGMLType{packed.Q8_0, packed.Q6K} { // one for each size of blocks
+		sum := 0.0
+		for first := 0; first+t.Block() <= len(squares); first += t.Block() {
+			sum += roundingVariance(squares[first:][:t.Block()]) * sumOf(columns[first:][:t.Block()])
+		}
+		costs[level.OfGGML(t).KernelInputs(0).String()] = bank.Cost{Error: sum}
+	}
+}
+
+// roundingVariance estimates the squared error of each input in a block that is rounded to 8 bits,
+// from the inputs' mean squares. The step is 1/127 of the largest input. That is either a channel
+// that is always large, or the largest of n normal values, whose square is about 2·ln n variances.
+func roundingVariance(squares []float64) float64 {
+	n := float64(len(squares))
+	largest := slices.Max(squares) + 2*math.Log(n)*sumOf(squares)/n
+	return largest / (127 * 127) / 12
+}
+
+// sumOf adds numbers in order, so that the result is the same on all processors.
+func sumOf(numbers []float64) (sum float64) {
+	for _, x := range numbers {
+		sum += x
+	}
+	return sum
 }
 
 // addInputPrices adds what a module's inputs cost to the products of the levels of its unit.

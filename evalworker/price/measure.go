@@ -161,6 +161,9 @@ func (c *costMeasurer) measure(ctx context.Context, text Text) error {
 	if err != nil {
 		return err
 	}
+	if byGroups(c.run) && len(lacks) > 0 {
+		return c.scoreGroups(ctx, text)
+	}
 	c.progress.Done += measurements(c.run, c.levels) - measurements(c.run, lacks)
 	if err := c.score(ctx, text, lacks); err != nil {
 		return err
@@ -250,10 +253,7 @@ func (c *costMeasurer) score(ctx context.Context, text Text, lacks map[string][]
 	if len(levels) == 0 {
 		return nil
 	}
-	windows := text.Tokens[:1]
-	if !methodOf(c.run).gradients {
-		windows = [][]int32{windows[0][:min(len(windows[0]), singleTokens)]}
-	}
+	windows := methodOf(c.run).scoredWindows(text)
 	teacher, err := c.slot.Teach(ctx, windows, nil, func(int) { c.report(c.progress) }) // the model itself, whatever the run's teacher
 	if err != nil {
 		return err
@@ -273,10 +273,7 @@ func (c *costMeasurer) score(ctx context.Context, text Text, lacks map[string][]
 			return err
 		}
 		for i, o := range outcomes {
-			cost := bank.Cost{KL: math.Log(float64(c.run.Prepared.Vocab))} // as bad as a uniform prediction
-			if o.Err == nil {
-				cost.KL = o.Windows[0].KL / float64(o.Windows[0].Tokens)
-			}
+			cost := bank.Cost{KL: c.meanKL(o)}
 			if err := c.bank.PutCosts(text.Digest, units[from+i], map[string]bank.Cost{names[from+i]: cost}); err != nil {
 				return err
 			}

@@ -17,7 +17,10 @@ const SamplesVersion = "samples/2"
 // windows.
 const firstSamplesVersion = "samples/1"
 
-// singlesVersion identifies the way of evaluators that give no gradients; see [singles].
+// groupsVersion identifies the method for evaluators without gradients; see [estimateByGroups].
+const groupsVersion = "groups/1"
+
+// singlesVersion identifies the earlier method without gradients, which scores each matrix alone.
 const singlesVersion = "singles/1"
 
 // wholeVersion identifies the way in which costs are measured. Increase it when they change.
@@ -63,7 +66,7 @@ func VersionOf(before *rundir.Prepared, r *rundir.Run, gradients bool) string {
 	case !canSample(r, gradients):
 		return ""
 	case !gradients:
-		return singlesVersion
+		return groupsVersion
 	}
 	return SamplesVersion
 }
@@ -73,14 +76,25 @@ func Versions() map[string]string {
 	return map[string]string{"costs": wholeVersion, "samples": SamplesVersion, "singles": singlesVersion}
 }
 
+// VersionsFor is like [Versions], but adds a method that earlier releases lack if the run uses it.
+// Their workers then leave that run alone and can still share the others.
+func VersionsFor(r *rundir.Run) map[string]string {
+	all := Versions()
+	if byGroups(r) {
+		all["groups"] = groupsVersion
+	}
+	return all
+}
+
 // method is a way to price levels. A new one needs a file with its two functions, a case in
-// [methodOf], a rule in [VersionOf] and a name in [Versions]. With every method but the one for
+// [methodOf], a rule in [VersionOf] and a name in [VersionsFor]. With every method but the one for
 // whole levels, a run builds its levels on demand.
 type method struct {
 	version   string // part of the digest under which a bank keeps the prices
 	windows   int    // of the calibration text that the prices are measured on
 	batch     int    // windows that one worker measures at a time
-	gradients bool   // otherwise each level is scored alone
+	gradients bool   // otherwise the model is scored
+	tokens    int    // of each window that are scored if there are no gradients
 
 	// levels returns the levels to measure, by module.
 	levels func(r *rundir.Run) map[string][]level.Level
@@ -88,13 +102,32 @@ type method struct {
 	table func(r *rundir.Run, b *bank.Bank, texts []Text) (*search.Table, error)
 }
 
+// scoredWindows returns the tokens of a batch on which the model is scored.
+func (m method) scoredWindows(text Text) (windows [][]int32) {
+	if m.gradients {
+		return text.Tokens[:1]
+	}
+	for _, window := range text.Tokens {
+		windows = append(windows, window[:min(len(window), m.tokens)])
+	}
+	return windows
+}
+
+// bySingles reports whether a run began with the method of [singlesVersion].
+func bySingles(r *rundir.Run) bool { return r.Prepared.Prices == singlesVersion }
+
+// byGroups reports whether a run began with the method of [groupsVersion].
+func byGroups(r *rundir.Run) bool { return r.Prepared.Prices == groupsVersion }
+
 // methodOf returns the method that a run began with.
 func methodOf(r *rundir.Run) method {
 	switch version := r.Prepared.Prices; version {
 	case "":
 		return method{version: wholeVersion, windows: WholeWindows, batch: costBatch, gradients: true, levels: wholeLevels, table: wholeTable}
+	case groupsVersion:
+		return method{version: version, windows: groupWindows, batch: groupWindows, tokens: groupTokens, levels: singleLevels, table: singlesTable}
 	case singlesVersion:
-		return method{version: version, windows: 1, batch: 1, levels: singleLevels, table: singlesTable}
+		return method{version: version, windows: 1, batch: 1, tokens: singleTokens, levels: singleLevels, table: singlesTable}
 	case firstSamplesVersion:
 		return method{version: version, windows: firstSampleWindows, batch: costBatch, gradients: true, levels: sampledLevels, table: sampledTable}
 	default: // in two batches, for two workers

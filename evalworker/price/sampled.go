@@ -35,7 +35,7 @@ var SampleRows = 64
 type pricing struct {
 	kind   string        // modules of a kind have the same levels, with the same ratios of prices
 	base   level.Level   // the level that is priced in every module; dense: the module has no other
-	coarse level.Level   // without gradients, another one that is scored for files below 3 bits a weight
+	scored []level.Level // without gradients, those whose KL divergence is measured; see [pricing.scoredAt]
 	levels []level.Level // those that are priced in this one
 }
 
@@ -54,15 +54,19 @@ func pricings(r *rundir.Run) map[string]pricing {
 	out := map[string]pricing{}
 	for i, u := range r.Space.Units {
 		levels := slices.DeleteFunc(slices.Clone(r.Levels[i]), level.Level.Dense)
-		base, coarse := nearestBits(u, r.Levels[i], pricedBits), nearestBits(u, r.Levels[i], coarseBits)
+		base := nearestBits(u, r.Levels[i], pricedBits)
+		scored := []level.Level{base}
+		if bySingles(r) {
+			scored = slices.Compact([]level.Level{base.Plain(), nearestBits(u, r.Levels[i], coarseBits).Plain()})
+		}
 		for _, module := range u.Parts() {
 			name := module
-			if methodOf(r).gradients { // without them, runs have begun with one kind for all tensors
+			if !bySingles(r) { // That method has one kind for all tensors.
 				name = strings.TrimSuffix(module, ".weight")
 			}
 			kind := name[strings.LastIndexByte(name, '.')+1:] + " " + fmt.Sprint(levels)
 			kinds[kind] = append(kinds[kind], module)
-			out[module] = pricing{kind: kind, base: base, coarse: coarse, levels: levels}
+			out[module] = pricing{kind: kind, base: base, scored: scored, levels: levels}
 		}
 	}
 	for _, modules := range kinds {
@@ -143,9 +147,14 @@ func blockSample(module string, rows, n int) rowSample {
 
 // shuffled returns the rows of a module in a random order that depends on its name.
 func shuffled(module string, rows int) []int {
+	return rand.New(rand.NewPCG(seedOf(module), uint64(rows))).Perm(rows)
+}
+
+// seedOf returns the seed for the random choices in a module.
+func seedOf(module string) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte(module)) // never fails
-	return rand.New(rand.NewPCG(h.Sum64(), uint64(rows))).Perm(rows)
+	return h.Sum64()
 }
 
 // priceTable has the prices of the levels of a module, as [search.Table] has for a unit.

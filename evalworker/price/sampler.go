@@ -42,10 +42,21 @@ func NewSampler(h *host.Host, r *rundir.Run) (*Sampler, error) {
 	for _, text := range texts {
 		s.text = append(s.text, text.Tokens...)
 	}
+	s.samples, err = openSamples(h, r)
+	return s, err
+}
+
+// openSamples opens the bank of a run's samples. Runs with different methods can share their levels,
+// but they sample different rows, so each method after the first gets a directory of its own.
+func openSamples(h *host.Host, r *rundir.Run) (*bank.Bank, error) {
 	header := *r.Prepared.Bank
 	header.Operators = r.Prepared.Prices + " " + header.Operators
-	s.samples, err = h.OpenBank(filepath.Join(r.BankDir(), samplesDir), header)
-	return s, err
+	dir := filepath.Join(r.BankDir(), samplesDir)
+	b, err := h.OpenBank(dir, header)
+	if errors.Is(err, bank.ErrOtherBuild) || err == nil && b.Header().Operators != header.Operators {
+		return h.OpenBank(dir+"-"+header.ID(), header)
+	}
+	return b, err
 }
 
 // Offer gives the store the samples, or the whole levels that serve in their place.
@@ -117,8 +128,12 @@ func MissingSamples(h *host.Host, r *rundir.Run, c model.Config) ([][2]int, erro
 // unpriced reports whether a module has prices to be measured for which samples must be built.
 func (s *Sampler) unpriced(module string) (bool, error) {
 	if !methodOf(s.run).gradients {
-		known, err := s.bank.Costs(errorsText, module)
-		return len(known) == 0, err
+		known, err := s.bank.Costs(errorsText(s.run), module)
+		if bySingles(s.run) {
+			return len(known) == 0, err
+		}
+		unknown := func(l level.Level) bool { _, ok := known[l.String()]; return !ok }
+		return slices.ContainsFunc(s.pricings[module].levels, unknown), err
 	}
 	lacks := s.Lacks(module)
 	for _, text := range s.texts {
@@ -164,10 +179,10 @@ func BuildSamples(h *host.Host, r *rundir.Run, b *builder.Builder, squares map[s
 // rows returns the sample of a module of a checkpoint.
 func (s *Sampler) rows(dense model.Weights, module string) rowSample {
 	rows, _ := dense.Shape()
-	switch gradients := methodOf(s.run).gradients; {
-	case !model.IsInBlock(module), gradients && module == model.PerLayerEmbedding:
+	switch singles := bySingles(s.run); {
+	case !model.IsInBlock(module), !singles && module == model.PerLayerEmbedding:
 		return tokenSample(module, rows, s.text)
-	case gradients && strings.Contains(module, "_exps."):
+	case !singles && strings.Contains(module, "_exps."):
 		return blockSample(module, rows, stackSamples*SampleRows)
 	}
 	return blockSample(module, rows, SampleRows)

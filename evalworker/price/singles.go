@@ -17,30 +17,30 @@ import (
 	"github.com/paretopress/paretopress/search"
 )
 
-// Without gradients, scores price the levels: each matrix is rounded alone, at one level without
-// calibration, and its KL divergence counts for its other levels in proportion to the errors of its
-// outputs on samples. On SmolLM2-135M mixes from 3 bits a weight on are as good as those by
-// gradients. Below that each matrix is scored at a coarse level too, and whole mixes correct the
-// prices: see [tightTarget].
+// Without gradients, each matrix has a KL divergence at one level, which counts for its other
+// levels in proportion to the output errors of sampled rows. That KL divergence comes from
+// [estimateByGroups]. A run of [singlesVersion] scores each matrix alone instead, without
+// calibration. Below 3 bits per weight, it also scores a coarse level: see [tightTarget].
 
 // singleTokens is the number of tokens on which a matrix is scored alone.
 const singleTokens = 128
 
-// errorsText is the key in a bank's costs for the calibration text, which all errors of
+// errorsText returns the key in a bank's costs for the calibration text, which all errors of
 // outputs are summed over.
-var errorsText = durable.Digest([]byte(singlesVersion + " errors"))[:16]
+func errorsText(r *rundir.Run) string {
+	return durable.Digest([]byte(r.Prepared.Prices + " errors"))[:16]
+}
 
 // prohibitive is the price, in nats, of rounding a matrix that llama.cpp does not use for a text:
 // nobody knows what it does.
 const prohibitive = 1e3
 
-// scored returns the levels at which a module is scored alone: one or, if coarse is set, two.
-func (p pricing) scored(coarse bool) []level.Level {
-	levels := []level.Level{p.base.Plain()}
+// scoredAt returns the levels at which a module is scored, with or without its coarse one.
+func (p pricing) scoredAt(coarse bool) []level.Level {
 	if coarse {
-		levels = append(levels, p.coarse.Plain())
+		return p.scored
 	}
-	return slices.Compact(levels)
+	return p.scored[:1]
 }
 
 // errors returns the levels of a module whose errors of outputs price it.
@@ -49,7 +49,7 @@ func (p pricing) errors() []level.Level {
 		return nil
 	}
 	out := slices.Clone(p.levels)
-	for _, l := range p.scored(true) {
+	for _, l := range p.scored {
 		if !slices.Contains(out, l) {
 			out = append(out, l)
 		}
@@ -78,6 +78,13 @@ func (s *Sampler) putErrors(ck *model.Checkpoint, g evaluator.Gram, module strin
 		counts = s.occurrences(sample)
 	}
 	costs := map[string]bank.Cost{}
+	if byGroups(s.run) {
+		squares := inputs
+		if g.Sum != nil {
+			squares = g.Squares()
+		}
+		addInputErrors(costs, squares, base, counts)
+	}
 	for _, l := range levels {
 		w, err := s.weights(l, module, base, sample.rows)
 		if err != nil {
@@ -95,7 +102,7 @@ func (s *Sampler) putErrors(ck *model.Checkpoint, g evaluator.Gram, module strin
 	if err := checkFinite(module, costs); err != nil {
 		return err
 	}
-	return s.bank.PutCosts(errorsText, module, costs)
+	return s.bank.PutCosts(errorsText(s.run), module, costs)
 }
 
 // occurrences returns how often the text has the tokens of the rows in a sample, at least a little.
@@ -151,12 +158,14 @@ func singlesTable(r *rundir.Run, b *bank.Bank, texts []Text) (*search.Table, err
 func singlePrices(r *rundir.Run, b *bank.Bank, text Text, corrected bool) (*search.Table, error) {
 	all := pricings(r)
 	errors, known := map[string][]float64{}, map[string][]priceTable{}
+	stored := map[string]map[string]bank.Cost{}
 	for _, u := range r.Space.Units {
 		for _, module := range u.Parts() {
-			costs, err := b.Costs(errorsText, module)
+			costs, err := b.Costs(errorsText(r), module)
 			if err != nil {
 				return nil, err
 			}
+			stored[module] = costs
 			for _, l := range u.Levels {
 				errors[module] = append(errors[module], costs[l.Name].Error)
 			}
@@ -192,6 +201,9 @@ func singlePrices(r *rundir.Run, b *bank.Bank, text Text, corrected bool) (*sear
 					e = errors[module][base] * meanRatio(known[p.kind], func(t priceTable) (float64, float64) { return t.errors[i], t.errors[base] })
 				}
 				sum[i] += e
+				if by := l.KernelInputs(0); by != nil {
+					e += stored[module][by.String()].Error
+				}
 				switch {
 				case single.error > 0:
 					kl[i] += single.at(e)
@@ -219,10 +231,10 @@ func (s singleScore) at(e float64) float64 {
 // readSingle reads the scores of a module from the bank.
 func readSingle(r *rundir.Run, b *bank.Bank, text Text, module string, p pricing, coarse bool) (singleScore, error) {
 	var names []string // as the bank has them
-	for _, l := range p.scored(coarse) {
+	for _, l := range p.scoredAt(coarse) {
 		names = append(names, l.String())
 	}
-	errors, err := b.Costs(errorsText, module)
+	errors, err := b.Costs(errorsText(r), module)
 	if err != nil {
 		return singleScore{}, err
 	}
@@ -249,7 +261,7 @@ func singleLevels(r *rundir.Run) map[string][]level.Level {
 	levels, coarse := map[string][]level.Level{}, tightTarget(r) != nil
 	for module, p := range pricings(r) {
 		if len(p.levels) > 0 {
-			levels[module] = p.scored(coarse)
+			levels[module] = p.scoredAt(coarse)
 		}
 	}
 	return levels

@@ -1,6 +1,8 @@
 package price
 
 import (
+	"slices"
+
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/rundir"
@@ -11,6 +13,7 @@ import (
 type work struct {
 	Gradients int   // windows to run forward and back
 	Scores    int   // levels of sub-blocks to score one by one on a window
+	Tokens    int   // to run through the whole model, if there are no gradients
 	Bytes     int64 // to store
 }
 
@@ -24,6 +27,15 @@ func WorkLeft(h *host.Host, r *rundir.Run, ck *model.Checkpoint, samples *Sample
 	_, texts, err := Texts(h, r)
 	if err != nil {
 		return left, err
+	}
+	if m := methodOf(r); !m.gradients {
+		passes := groupMeasurements(samples.members(ck.Config()))
+		if bySingles(r) {
+			passes = int(measurements(r, m.levels(r)))
+		}
+		passes++ // for the original model
+		left.Tokens = passes * len(slices.Concat(m.scoredWindows(texts[0])...))
+		return left, nil
 	}
 	windows, batches := 0, 0
 	for _, some := range costs {

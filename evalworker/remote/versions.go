@@ -30,6 +30,7 @@ func versions() map[string]string {
 // take the numbers of a candidate for other levels.
 func runVersions(r *rundir.Run) map[string]string {
 	all := versions()
+	maps.Copy(all, price.VersionsFor(r))
 	if r.Overflows != nil {
 		all["overflows"] = "1"
 	}
