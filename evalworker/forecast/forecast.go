@@ -36,6 +36,10 @@ type Forecast struct {
 // sampleTokens is how many tokens a model writes to show how fast it does.
 const sampleTokens = 8
 
+// firstWindows is the number of windows on which a search scores the original model and its first
+// candidate for each size. Without gradients, it ends there.
+const firstWindows = 4
+
 // Measure measures how long a run will take on one block of the model, in some seconds.
 func Measure(ctx context.Context, h *host.Host, job jobs.Run) (Forecast, error) {
 	return MeasureIn(ctx, h, job, inputs.Searched{})
@@ -79,8 +83,9 @@ func MeasureIn(ctx context.Context, h *host.Host, job jobs.Run, searched inputs.
 	out.Levels += time.Duration(t.gradients*(4+products)/2) * each
 	// A level of a sub-block is scored from that on: on half of the blocks, on average.
 	out.Levels += time.Duration(t.scores) * each / 2
+	out.Levels += time.Duration(t.scoredTokens) * each / time.Duration(job.SeqLen)
 	if t.passes > 0 || len(t.rows) > 0 {
-		pass, grams, err := speeds.calibration()
+		pass, grams, err := speeds.calibration(o.Split.Calibration.Tokens, each)
 		if err != nil {
 			return out, err
 		}
@@ -100,9 +105,13 @@ func MeasureIn(ctx context.Context, h *host.Host, job jobs.Run, searched inputs.
 	// A file is compared with what it was written from.
 	out.Levels += time.Duration(2*score.CheckWindows*len(job.Files())) * each
 	var tokens int64
-	out.Search, tokens = searchTime(job, each)
 	if evaluator.InEngine(s.Config()) {
 		out.Refine = refineTime(job, o.Split.Calibration.Len(), each)
+	}
+	if evaluator.InEngine(s.Config()) || !r.Prepared.OnDemand() {
+		out.Search, tokens = searchTime(job, each)
+	} else {
+		out.HeldOut = time.Duration((1+len(r.Targets()))*firstWindows) * each
 	}
 	models := 2*results.FrontFinalists + mostLevels(r) // with uniform baselines
 	if job.Target != "" {
@@ -113,7 +122,7 @@ func MeasureIn(ctx context.Context, h *host.Host, job jobs.Run, searched inputs.
 	if r.Prepared.OnDemand() { // the levels of baselines are built for them
 		windows += results.BuiltTokens / job.SeqLen
 	}
-	out.HeldOut = time.Duration(min(int64(models*windows), share)) * each
+	out.HeldOut += time.Duration(min(int64(models*windows), share)) * each
 	out.Disk, out.DiskMost = t.bytes, t.most
 	if out.Refine > 0 {
 		out.DiskMost += refine.DiskBytes(s.Config(), job.RefineTokens()) + int64(max(1, len(job.Sizes)))*t.bytes

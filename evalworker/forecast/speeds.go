@@ -15,9 +15,10 @@ import (
 
 // Parts that are measured for a forecast.
 const (
-	speedRows = 32   // that a thread builds at a level
-	speedCols = 2048 // of these rows, and of inputs to be factored
-	speedTime = time.Second
+	speedRows   = 32   // that a thread builds at a level
+	speedCols   = 2048 // of these rows, and of inputs to be factored
+	speedTokens = 64   // in the shortest prefix of a window that is timed
+	speedTime   = time.Second
 )
 
 // now is the clock of forecasts. Tests on busy machines count the processor's time instead.
@@ -46,19 +47,10 @@ type speeds struct {
 	window []int32
 }
 
-// config returns the model as its evaluator sees it: the engine can leave out a mixture's blocks.
-func (s speeds) config() model.Config {
-	c := s.slot.Config()
-	if s.slot.Computes() == "" {
-		c, _ = c.Structure()
-	}
-	return c
-}
-
 // none returns the model without its blocks.
 func (s speeds) none() model.Variant {
 	none := model.Variant{}
-	for _, sub := range s.config().SubBlocks() {
+	for _, sub := range s.slot.Config().SubBlocks() {
 		none[sub] = model.Replacement{Name: level.Drop.String()}
 	}
 	return none
@@ -68,7 +60,7 @@ func (s speeds) none() model.Variant {
 // any blocks and with the first ones: as many as have twice the weights of the head, whose time
 // would hide the time of fewer blocks.
 func (s speeds) blocks(f func(model.Variant) error) (time.Duration, error) {
-	c := s.config()
+	c := s.slot.Config()
 	weights := 0
 	for _, m := range c.Modules() {
 		weights += int(c.ActiveWeights(m))
@@ -92,6 +84,9 @@ func (s speeds) blocks(f func(model.Variant) error) (time.Duration, error) {
 
 // score returns the time to score a variant of the model on a window.
 func (s speeds) score() (time.Duration, error) {
+	if s.slot.Computes() != "" {
+		return s.scorePrefix()
+	}
 	windows := [][]int32{s.window}
 	teacher, err := s.slot.Teach(s.ctx, windows, s.none(), nil)
 	if err != nil {
@@ -103,12 +98,31 @@ func (s speeds) score() (time.Duration, error) {
 	})
 }
 
+// scorePrefix is like score for an evaluator that cannot skip blocks. It times the shortest prefix
+// of the window that keeps the device busy: a few tokens on a CPU, and all of them on a GPU.
+func (s speeds) scorePrefix() (time.Duration, error) {
+	for n := speedTokens; ; n *= 4 {
+		prefix := s.window[:min(n, len(s.window))]
+		t, err := took(func() error {
+			_, err := s.slot.Score(s.ctx, [][]int32{prefix}, nil, []model.Variant{nil}, nil)
+			return err
+		})
+		if err != nil || t > speedTime/4 || len(prefix) == len(s.window) {
+			return t * time.Duration(len(s.window)) / time.Duration(len(prefix)), err
+		}
+	}
+}
+
 // calibration measures a pass of a window through the model for the products of its inputs, and
-// returns the first block's Gram matrices.
-func (s speeds) calibration() (each time.Duration, grams []evaluator.Gram, err error) {
+// returns the first block's Gram matrices. score is the time to score one of the windows.
+func (s speeds) calibration(windows [][]int32, score time.Duration) (each time.Duration, grams []evaluator.Gram, err error) {
 	each, err = took(func() error {
 		return s.slot.Calibrate(s.ctx, [][]int32{s.window}, 0, 1, func(_ int, of []evaluator.Gram) error { grams = of; return nil }, nil)
 	})
+	// llama.cpp cannot compute a block by itself, so the time of the first says little.
+	if by, ok := s.slot.Evaluator.(interface{ CalibrationWork([][]int32) float64 }); ok {
+		return time.Duration(by.CalibrationWork(windows) * float64(score)), grams, err
+	}
 	return each * time.Duration(s.slot.Config().Layers), grams, err
 }
 

@@ -20,13 +20,14 @@ import (
 
 // todo is the work until a run has its first answer, as far as its bank lacks the results.
 type todo struct {
-	passes    int                // of the calibration text through the model
-	factors   map[int]int        // how many inputs are factored, by their number of columns
-	rows      map[levelWidth]int // how many rows are built
-	gradients int                // windows that are run forward and back
-	scores    int                // levels of sub-blocks that are scored one by one on a window
-	bytes     int64              // that are stored
-	most      int64              // that are stored if the search asks for every level
+	passes       int                // of the calibration text through the model
+	factors      map[int]int        // how many inputs are factored, by their number of columns
+	rows         map[levelWidth]int // how many rows are built
+	gradients    int                // windows that are run forward and back
+	scores       int                // levels of sub-blocks that are scored one by one on a window
+	scoredTokens int                // that are run through the whole model in place of gradients
+	bytes        int64              // that are stored
+	most         int64              // that are stored if the search asks for every level
 }
 
 // levelWidth is a level of matrices with so many columns: their rows take about the same time each.
@@ -178,7 +179,8 @@ func (p *planner) first(priced bool) (first []search.Candidate, err error) {
 func (p *planner) price(samples *price.Sampler) (priced bool, err error) {
 	left, err := price.WorkLeft(p.bench, p.run, p.slot.Checkpoint, samples)
 	p.gradients, p.scores, p.bytes = p.gradients+left.Gradients, p.scores+left.Scores, p.bytes+left.Bytes
-	return left.Gradients == 0, err
+	p.scoredTokens += left.Tokens
+	return left.Gradients == 0 && left.Tokens == 0, err
 }
 
 // build adds a round in which some levels are built: all of their rows, or the sampled ones.

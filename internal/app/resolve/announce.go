@@ -6,7 +6,6 @@ import (
 	"os"
 	"slices"
 
-	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/app/catalog"
@@ -51,11 +50,6 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	rs.SayTemplate(p.Job, ck)
 	rs.SayImportance(p.Job, ck)
 	if p.Job.Model == jobs.Builtin { // a run of which takes a minute or two
-		return nil
-	}
-	if !evaluator.InEngine(ck.Config()) { // which would take minutes to time
-		rs.Say("expect  a file whose quantization types are selected by estimated KL cost, " +
-			"then a measurement of its quality; a further search needs gradients, which llama.cpp does not provide")
 		return nil
 	}
 	if rs.stored() != nil && rs.Site.Elsewhere() { // nobody knows how fast the workers are that there will be

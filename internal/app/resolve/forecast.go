@@ -28,6 +28,9 @@ func ForecastText(f forecast.Forecast, quick bool) string {
 			"quality; if a search is worthwhile, it adds up to %s",
 			ui.About(f.Text+f.Levels), ui.About(f.Refine), ui.About(f.HeldOut), ui.About(f.Search))
 	}
+	if f.Search == 0 {
+		return fmt.Sprintf("the file after about %s, then %s to measure its quality", ui.About(f.Text+f.Levels), ui.About(f.HeldOut))
+	}
 	return fmt.Sprintf("the initial result after about %s, then up to %s to search for a better one and %s to measure its quality", ui.About(f.Text+f.Levels), ui.About(f.Search), ui.About(f.HeldOut))
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/forecast"
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/evalworker/training"
@@ -122,7 +121,7 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 	if p.Job.Budget < jobs.NoBudget { // otherwise --time ends it
 		pr.Printf("# search  %s tokens to evaluate candidates, about %.3g multiply-adds\n", ui.Count(cost.SearchTokens), cost.SearchMACs)
 	}
-	pr.Printf("# expect  %s (estimated for this machine)\n", resolve.ForecastText(cost.Forecast, p.Quick || !evaluator.InEngine(ck.Config()))) // which has no steps
+	pr.Printf("# expect  %s (estimated for this machine)\n", resolve.ForecastText(cost.Forecast, p.Quick))
 	if note := resolve.TextNote(cost.Forecast.Text); note != "" {
 		pr.Printf("# note    %s\n", note)
 	}
