@@ -144,13 +144,22 @@ func (n *byteCounter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// gguf returns the options for the subject's GGUF file and its adapter.
+func (x *Subject) gguf(in Input) export.GGUFOptions {
+	o := in.gguf()
+	if x.unnamed {
+		o.Name = ""
+	}
+	return o
+}
+
 // writeAdapter writes the delta as an adapter for the model at path. plain is the candidate without
 // the delta.
 func (in Input) writeAdapter(path string, x *Subject, plain model.Variant, made *exported) error {
 	made.adapter, made.merged = in.adapterOf(path), x.merged
 	name := filepath.Base(in.adapter())
 	if in.Format == FormatGGUF {
-		res, err := export.GGUFAdapter(made.adapter, x.Slot.Checkpoint, plain, x.Delta.Factors(), in.gguf())
+		res, err := export.GGUFAdapter(made.adapter, x.Slot.Checkpoint, plain, x.Delta.Factors(), x.gguf(in))
 		if err != nil {
 			return fault.Mark(fault.ErrJob, err)
 		}

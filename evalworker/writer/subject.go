@@ -35,6 +35,7 @@ type Subject struct {
 	Card func(*export.Card)
 
 	adapter bool               // the delta is written as an adapter
+	unnamed bool               // the name and the license would make model and adapter exceed Input.Within
 	merged  bool               // some of the delta is merged into 16-bit weights
 	cache   []model.CachePeaks // of a cache in FP8; nil: it has 16 bits
 }

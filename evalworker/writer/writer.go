@@ -293,7 +293,7 @@ func write(ctx context.Context, in Input, path string, x *Subject, cand model.Va
 		if err != nil {
 			return exported{}, err
 		}
-		o := in.gguf()
+		o := x.gguf(in)
 		o.Progress, o.LargeInputs = progress, large
 		res, err := export.GGUF(path, ck, cand, o)
 		if err != nil {
@@ -356,6 +356,7 @@ func (in Input) check(x *Subject) (err error) {
 	if err != nil {
 		return err
 	}
+	x.unnamed = x.adapter && in.Within > 0 && size > in.Within
 	return in.checkDiskSpace(size)
 }
 
