@@ -76,6 +76,7 @@ func checkGemma4(p *params) {
 	valid := p.LocalTheta > 0 && p.LogitCap >= 0 && p.LogitCap <= math.MaxFloat32
 	p.malformedIf(!valid, "the rotary base of sliding attention is %v, and the cap of the logits %v", p.LocalTheta, p.LogitCap)
 	own := p.Layers - p.SharedKVLayers
+	p.notInLlamaCpp(p.dir == toGGUF && own < 2, "a single layer with keys and values")
 	for b := own; b < p.Layers; b++ {
 		from := p.keysFrom(b)
 		p.malformedIf(from < 0 || p.Width(from).KVHeads != p.Width(b).KVHeads, "layer %d shares keys and values, but no earlier layer has its kind", b)

@@ -63,6 +63,8 @@ func qwen35Layers(p *params) {
 	n, own := &p.DeltaNet, p.Layers-p.MTPLayers
 	if p.dir == toGGUF {
 		p.set("attention.recurrent_layers", n.Blocks)
+		mixed := slices.Contains(n.Blocks[:own], true) && slices.Contains(n.Blocks[:own], false)
+		p.notInLlamaCpp(!mixed, "a model without any full attention, or without any delta net")
 	}
 	p.row(param{
 		json: "full_attention_interval", gguf: "full_attention_interval",

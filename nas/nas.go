@@ -49,10 +49,10 @@ func New(space *search.Space, table *search.Table, smallest float64) (*Supernet,
 }
 
 // pick returns the subnetwork with the least sum of costs that has no more than a fraction of the
-// weights.
+// weights, or the smallest one if none has.
 func (s *Supernet) pick(fraction float64, costs [][]float64) (search.Candidate, error) {
 	whole := float64(s.space.Bytes(s.Largest()) - s.space.FixedBytes)
-	size := float64(s.space.FixedBytes) + float64(fraction*whole)
+	size := max(float64(s.space.FixedBytes)+float64(fraction*whole), float64(s.space.LeastBytes()))
 	return s.space.CheapestAt(search.Target{Kind: search.TargetSize, Value: size}, costs)
 }
 

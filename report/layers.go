@@ -95,6 +95,9 @@ type cell struct {
 // and ggml's in all others.
 var inBlock = regexp.MustCompile(`^(?:model\.layers|blk)\.(\d+)\.(.+?)(?:\.weight)?$`)
 
+// wholeLayers matches the name of a unit that drops a layer or several, and their number.
+var wholeLayers = regexp.MustCompile(`\.(?:layer|(\d)_layers)$`)
+
 // encloses reports whether a unit is the sub-block of another, as blk.0.ffn is of blk.0.ffn_up.
 func (u Unit) encloses(other Unit) bool {
 	return strings.HasPrefix(other.Name, u.Name+".") || strings.HasPrefix(other.Name, u.Name+"_")
@@ -114,7 +117,7 @@ func mapOf(run Run) (out layerMap, err error) {
 		out.title = m.label() + ", " + out.title
 	}
 	for u, unit := range run.Units {
-		if u+1 < len(run.Units) && unit.encloses(run.Units[u+1]) { // a sub-block, which its units show
+		if u+1 < len(run.Units) && (unit.encloses(run.Units[u+1]) || run.Quantized && wholeLayers.MatchString(unit.Name)) { // a sub-block, which its units show
 			continue
 		}
 		var level Level // of a unit in a sub-block that was dropped
@@ -125,6 +128,10 @@ func mapOf(run Run) (out layerMap, err error) {
 		if place == nil {
 			out.title += fmt.Sprintf("; %s in %s", strings.TrimPrefix(unit.Name, "model."), level.Name)
 			continue
+		}
+		layers := 1
+		if whole := wholeLayers.FindStringSubmatch(unit.Name); whole != nil && whole[1] != "" {
+			layers, place[2] = int(whole[1][0]-'0'), "layer"
 		}
 		if !slices.Contains(out.parts, place[2]) {
 			out.parts = append(out.parts, place[2])
@@ -141,7 +148,10 @@ func mapOf(run Run) (out layerMap, err error) {
 			c.value, c.dropped = math.Round(10*(100-c.value))/10, false // units differ by a weight at one level
 		}
 		c.text = strconv.FormatFloat(c.value, 'f', decimals, 64)
-		out.cells, out.blocks = append(out.cells, c), max(out.blocks, c.block+1)
+		for range layers {
+			out.cells, out.blocks = append(out.cells, c), max(out.blocks, c.block+1)
+			c.block++
+		}
 	}
 	if len(out.cells) == 0 {
 		return out, errors.New("report: there is nothing to draw, because none of the model's units belongs to a layer")

@@ -39,17 +39,22 @@ func (s *Space) CheapestAt(t Target, costs [][]float64) (Candidate, error) {
 func (s *Space) cheapestOf(goals []goal, costs [][]float64) (best Candidate, of goal) {
 	least := math.Inf(1)
 	for _, g := range goals {
-		c, sum := s.cheapest(g, costs, knapsackStates), 0.0
-		for u, l := range c {
-			if s.Active(c, u) {
-				sum += costs[u][l]
-			}
-		}
-		if best == nil || sum < least {
+		c := s.cheapest(g, costs, knapsackStates)
+		if sum := s.sumOfCosts(c, costs); best == nil || sum < least {
 			best, of, least = c, g, sum
 		}
 	}
 	return best, of
+}
+
+// sumOfCosts adds up the costs of the levels that count in c.
+func (s *Space) sumOfCosts(c Candidate, costs [][]float64) (sum float64) {
+	for u, l := range c {
+		if s.Active(c, u) {
+			sum += costs[u][l]
+		}
+	}
+	return sum
 }
 
 // alike returns the goal of the size of a candidate. In a drop space it is for each type of

@@ -119,6 +119,9 @@ func (s *Space) Bytes(c Candidate) int64 {
 	return s.FixedBytes + s.total(byBytes, c)
 }
 
+// LeastBytes returns [Space.Bytes] of the smallest candidate.
+func (s *Space) LeastBytes() int64 { return min(s.Bytes(s.smallest(true)), s.Bytes(s.smallest(false))) }
+
 // Cost returns the sum of the costs of c's levels; see [Choice].
 func (s *Space) Cost(c Candidate) int64 {
 	return -s.total(byCost, c)
@@ -129,7 +132,7 @@ func (s *Space) Cost(c Candidate) int64 {
 func (s *Space) Removed(c Candidate) string {
 	switch s.kind().removes {
 	case removesUnits:
-		return fmt.Sprintf("%d of %d sub-blocks", s.Cost(c), len(s.Units))
+		return fmt.Sprintf("%d of %d sub-blocks", s.Cost(c), s.countParts())
 	case removesWeights:
 		return fmt.Sprintf("%.4g %% of the weights", 100*float64(s.Cost(c))/float64(s.Params()))
 	}
@@ -148,10 +151,10 @@ func (s *Space) BitsPerWeight(c Candidate) float64 {
 func (s *Space) Config(c Candidate) [][2]string {
 	lines := make([][2]string, 0, len(c))
 	for i, l := range c {
-		if !s.Active(c, i) || s.encloses(i) && l == 0 {
+		if s.encloses(i) && l == 0 {
 			continue
 		}
-		for _, part := range s.Units[i].Parts() {
+		for _, part := range s.Parts(c, i) {
 			lines = append(lines, [2]string{part, s.Units[i].Levels[l].Name})
 		}
 	}

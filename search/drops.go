@@ -10,11 +10,14 @@ import (
 // Each group loses as many as its size says. Where that leaves some over, there is a goal for each
 // group that they can come from, since only scores tell which one the model misses least.
 func (s *Space) dropGoals(t Target) ([]goal, error) {
+	total := s.countParts()
 	// A product such as 0.29 · 100 is just below the whole number that is meant.
-	all := int(math.Floor(float64(t.Value*float64(len(s.Units))) + 1e-6))
+	all := int(math.Floor(float64(t.Value*float64(total)) + 1e-6))
+	if s.byLayers() && int64(all) < s.Cost(s.smallest(true)) {
+		all = int(s.removable(int64(all)))
+	}
 	if all == 0 && t.Value > 0 {
-		one := math.Ceil(1e4/float64(len(s.Units))) / 1e4
-		return nil, fmt.Errorf("search: target %s: %w: it drops none of the %d sub-blocks; drop=%g drops one", t, ErrUnreachable, len(s.Units), one)
+		return nil, s.dropsNone(t)
 	}
 	var goals []goal
 	var unfit error
@@ -30,6 +33,34 @@ func (s *Space) dropGoals(t Target) ([]goal, error) {
 		return nil, unfit
 	}
 	return goals, nil
+}
+
+// countParts returns the number of sub-blocks or modules that the units stand for.
+func (s *Space) countParts() (n int) {
+	for u := range s.Units {
+		n += len(s.Units[u].Parts())
+	}
+	return n
+}
+
+// byLayers reports whether sub-blocks are dropped in whole layers.
+func (s *Space) byLayers() bool { return s.SubBlocks() && s.countParts() > len(s.Units) }
+
+// dropsNone returns the error for a target that is too small for any unit to be dropped.
+func (s *Space) dropsNone(t Target) error {
+	total := s.countParts()
+	fewest, what := total, "one"
+	for _, u := range s.Units {
+		if len(u.Levels) > 1 {
+			fewest = min(fewest, len(u.Parts()))
+		}
+	}
+	if s.byLayers() {
+		what = fmt.Sprintf("%d, the fewest that this architecture allows", fewest)
+	}
+	least := math.Ceil(1e4*float64(fewest)/float64(total)) / 1e4
+	return fmt.Errorf("search: target %s: %w: it drops none of the %d sub-blocks; drop=%g drops %s",
+		t, ErrUnreachable, total, least, what)
 }
 
 // dropShares returns the ways to divide a number of sub-blocks among the groups by their sizes.
@@ -65,7 +96,7 @@ func (s *Space) dropCounts(t Target, counts []int) (goal, error) {
 		low, high := s.span(g.m, units)
 		if aim < low || aim > high {
 			return goal{}, fmt.Errorf("search: target %s: %w: it drops %d of the %d sub-blocks of group %s, of which %g to %g can be dropped",
-				t, ErrUnreachable, counts[i], len(units), s.Units[units[0]].Group, 0-high, 0-low)
+				t, ErrUnreachable, counts[i], len(units)*s.countParts()/len(s.Units), s.Units[units[0]].Group, 0-high, 0-low)
 		}
 		s.share(g.m, units, aim, g.ideal)
 		g.sets = append(g.sets, bound{units: units, aim: int64(aim), limit: int64(aim)})

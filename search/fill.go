@@ -126,20 +126,17 @@ func (s *Space) meets(g goal, c Candidate) bool {
 
 // amount returns the measure of unit u at its level in c, 0 if the unit does not count.
 func (s *Space) amount(m measure, c Candidate, u int) int64 {
-	if !s.Active(c, u) {
-		return 0
-	}
-	return m.of(s.Units[u].Levels[c[u]])
+	return s.Remaining(c, u, m.of(s.Units[u].Levels[c[u]]))
 }
 
 // up returns by how much the measure of unit u grows if it goes one level up; 0 at its largest
 // level.
 func (s *Space) up(m measure, c Candidate, u int) int64 {
-	l, levels := s.firstOfSize(u, c[u]), s.Units[u].Levels
+	l := s.firstOfSize(u, c[u])
 	if l == 0 || !s.Active(c, u) {
 		return 0
 	}
-	return m.of(levels[l-1]) - m.of(levels[l])
+	return s.growth(m, c, u, l-1)
 }
 
 // raise takes unit u to the first level of the next larger size, which it must have.
@@ -154,7 +151,7 @@ func (s *Space) down(m measure, c Candidate, u int) int64 {
 	if c[u] == len(levels)-1 || !s.Active(c, u) {
 		return 0
 	}
-	return m.of(levels[c[u]]) - m.of(levels[c[u]+1])
+	return -s.growth(m, c, u, c[u]+1)
 }
 
 // onlyCandidate returns a candidate that meets the goal and reports whether it is the only one: the

@@ -1,6 +1,8 @@
 package search
 
-import "math"
+import (
+	"math"
+)
 
 // knapsackStates is the maximum number of sizes that a knapsack distinguishes. If the sizes of the
 // levels have a common divisor that is large enough, the solution is exact; otherwise sizes are
@@ -11,6 +13,9 @@ const knapsackStates = 1 << 16
 // knapsack by dynamic programming (Kellerer, Pferschy and Pisinger, Knapsack Problems, 11.5), with
 // at most the given number of states.
 func (s *Space) cheapest(g goal, cost [][]float64, states int64) Candidate {
+	if s.sharedUnits() > 0 {
+		return s.cheapestShared(g, cost, states)
+	}
 	c := make(Candidate, len(s.Units))
 	for _, set := range g.sets {
 		s.pack(g.m, set, cost, states, c)

@@ -1,6 +1,8 @@
 package search
 
-import "math"
+import (
+	"math"
+)
 
 // A search without a target has a ladder of targets, whose rungs take turns. There are minRungs to
 // maxRungs rungs, as many as can have turnGenerations generations each in the first round. The
@@ -41,7 +43,7 @@ func (s *Space) spread(n int) (targets []Target) {
 	smallest, before := s.smallest(false), s.Bytes(make(Candidate, len(all)))
 	for i := range n {
 		v := from + float64((to-from)*float64(i+1)/float64(n+1))
-		if s.drops() { // as many of each type
+		if s.drops() && !s.byLayers() { // as many of each type
 			v = s.evenDrop(v)
 		}
 		t := Target{Kind: kind, Value: math.Round(v*1e4) / 1e4}
@@ -49,9 +51,12 @@ func (s *Space) spread(n int) (targets []Target) {
 		if err != nil {
 			continue // out of reach after rounding
 		}
-		if size := s.Bytes(s.even(g)); size < before && size > s.Bytes(smallest) {
+		if size := s.Bytes(s.even(g)); size < before && (size > s.Bytes(smallest) || s.byLayers()) {
 			before, targets = size, append(targets, t)
 		}
+	}
+	if targets == nil && s.byLayers() { // Its smallest candidate still has a layer.
+		return []Target{{Kind: TargetSize, Value: float64(s.Bytes(smallest))}}
 	}
 	if targets == nil { // a space with few sizes: any target will do
 		targets = []Target{{Kind: TargetSize, Value: float64(s.Bytes(make(Candidate, len(all))))}}

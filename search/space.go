@@ -40,14 +40,18 @@ type Unit struct {
 	Params int64    `json:"params"` // weights in the unit, at least 1
 	Levels []Choice `json:"levels"` // from the largest to the smallest
 	// Modules are the modules that share the unit's level, if the unit is not a single module but
-	// several that a runtime fuses into one matrix. Configurations name the modules and not the
-	// unit.
+	// several that a runtime fuses into one matrix, or the sub-blocks of whole layers.
+	// Configurations name the modules and not the unit.
 	Modules []string `json:"modules,omitempty"`
 	// Within, if above 0, says that the unit lies inside the sub-block that stands this many places
 	// before it in Space.Units. Its level only counts while the sub-block has its first level,
 	// dense. The sub-block itself has no weights and its first level no bytes, since the units
 	// inside it account for both.
 	Within int `json:"within,omitempty"`
+	// Owners marks a shared unit of a width space, which gives one width to sub-blocks of equal size
+	// in many layers. For each of its Modules it has the index of the unit that lists the module too,
+	// and drops it at any level but its first. Shared units come before all others.
+	Owners []int `json:"owners,omitempty"`
 }
 
 // Choice is one way to store a unit.
@@ -90,7 +94,10 @@ func (s *Space) Validate() error {
 	}
 	for i := range s.Units {
 		u := &s.Units[i]
-		for _, name := range append([]string{u.Name}, u.Modules...) {
+		if err := s.validateOwners(i); err != nil {
+			return err
+		}
+		for _, name := range append([]string{u.Name}, u.Modules[len(u.Owners):]...) { // Owners list the rest.
 			if err := checkName(name); err != nil {
 				return fmt.Errorf("search: unit %d: %w", i, err)
 			}

@@ -383,7 +383,7 @@ func (s *Space) smallest(drop bool) Candidate {
 func (s *Space) share(m measure, units []int, aim float64, ideal []float64) {
 	weight := func(u int) float64 {
 		if s.drops() && m == byCost {
-			return 1
+			return float64(len(s.Units[u].Parts()))
 		}
 		return float64(s.Units[u].Params)
 	}

@@ -32,14 +32,35 @@ func Of(ck *model.Checkpoint, job jobs.Run) (*search.Space, search.Target, error
 }
 
 // OfRun is [Of] for a run that began with the space of a digest; empty: it has not begun. A run of
-// a version that knew no grids, did not keep MXFP4 or pruned MTP heads keeps its space.
+// a version that knew no grids, did not keep MXFP4, pruned MTP heads or proposed shapes that no
+// runtime loads keeps its space.
 func OfRun(ck *model.Checkpoint, job jobs.Run, digest string) (*search.Space, search.Target, error) {
+	s, target, err := ofRun(ck, job, digest, false)
+	if digest == "" || !changesShape(job) || err == nil && s.Digest() == digest {
+		return s, target, err
+	}
+	if was, target, err := ofRun(ck, job, digest, true); err == nil && was.Digest() == digest {
+		return was, target, nil
+	}
+	return s, target, err
+}
+
+// changesShape reports whether a job drops or narrows sub-blocks.
+func changesShape(job jobs.Run) bool {
+	return job.Space == jobs.SpaceDrop || job.Space == jobs.SpaceWidth || job.Space == jobs.SpaceJoint
+}
+
+func ofRun(ck *model.Checkpoint, job jobs.Run, digest string, anyShape bool) (*search.Space, search.Target, error) {
 	sizes, err := SizesOf(ck, job)
 	if err != nil {
 		return nil, search.Target{}, fault.Mark(fault.ErrJob, err)
 	}
-	if sizes.GGUF != nil {
-		sizes.idle = idleLevels(ck.Config(), sizes.GGUF)
+	sizes.anyShape = anyShape
+	if c := ck.Config(); sizes.GGUF != nil {
+		sizes.idle = idleLevels(c, sizes.GGUF)
+		if changesShape(job) && !anyShape && c.PerLayerDim%256 != 0 { // Dropping would cut through its blocks.
+			sizes.idle[model.PerLayerEmbedding] = search.Choice{Name: search.LevelDense, Bytes: sizes.GGUF.Assigned(model.PerLayerEmbedding)}
+		}
 	}
 	if sizes.imports, err = importedLevels(ck, job, sizes); err != nil {
 		return nil, search.Target{}, fault.Mark(fault.ErrJob, err)
@@ -80,6 +101,8 @@ type Sizes struct {
 	unpruned map[string]bool // modules that a sparsity space leaves out
 
 	imports map[string][]search.Choice // by unit, the levels of the job's imports
+
+	anyShape bool // The run began when spaces did not depend on the shapes that runtimes load.
 }
 
 // SizesOf returns the sizes that the space of a job on a model needs.
@@ -96,7 +119,7 @@ func SizesOf(ck *model.Checkpoint, job jobs.Run) (sizes Sizes, err error) {
 			}
 			n.Fixed += export.RotationBytes(ck.Config())
 		}
-		if job.Space == jobs.SpaceJoint {
+		if job.Space == jobs.SpaceJoint && ck.Config().FitsDeci() { // Only deci has placeholders.
 			if sizes.Dropped, err = droppedBytes(ck, n.Fixed); err != nil {
 				return sizes, err
 			}
@@ -152,8 +175,8 @@ func build(c model.Config, job jobs.Run, sizes Sizes) (*search.Space, search.Tar
 	}
 	addImports(s, job, sizes)
 	keepGrids(s, sizes.grids)
-	if job.Space == jobs.SpaceJoint {
-		enclose(s, c, sizes.Dropped)
+	if err := addShapes(s, c, job, sizes); err != nil {
+		return nil, target, err
 	}
 	groupUnits(s)
 	if err := s.Validate(); err != nil || job.Target == "" {
@@ -171,7 +194,7 @@ func build(c model.Config, job jobs.Run, sizes Sizes) (*search.Space, search.Tar
 	return s, target, nil
 }
 
-// addUnits adds the units of the job's kind of space.
+// addUnits adds the matrices of the job's kind of space.
 func addUnits(s *search.Space, c model.Config, job jobs.Run, target search.Target, sizes Sizes) error {
 	switch job.Space {
 	case jobs.SpaceSparsity:
@@ -190,13 +213,38 @@ func addUnits(s *search.Space, c model.Config, job jobs.Run, target search.Targe
 			return hfUnits(s, job, sizes.HF)
 		}
 		return quantUnits(s, c, job)
-	case jobs.SpaceDrop:
-		dropUnits(s, c)
+	case jobs.SpaceDrop, jobs.SpaceWidth:
 		return nil
-	case jobs.SpaceWidth:
-		return widthUnits(s, c, job)
 	}
 	return fmt.Errorf("space: unknown space %q", job.Space)
+}
+
+// addShapes adds the units that drop or narrow sub-blocks. These change one by one only if llama.cpp
+// loads such a model, or if the job repeats EvoPress's published search.
+func addShapes(s *search.Space, c model.Config, job jobs.Run, sizes Sizes) error {
+	oneByOne := c.FitsDeci() || sizes.anyShape || job.Schedule == jobs.SchedulePublished
+	switch err := checkWidths(c, job, !oneByOne); {
+	case !changesShape(job):
+	case sizes.anyShape && c.GGUFLayout(): // Earlier versions knew no sub-blocks of these models.
+	case c.Listed():
+		return fmt.Errorf("--space %s: the layers of architecture %s are not known, so none can be dropped or narrowed: "+
+			"use --size to quantize it", job.Space, c.Arch)
+	case err != nil:
+		return err
+	case job.Space == jobs.SpaceDrop && oneByOne:
+		dropUnits(s, c)
+	case job.Space == jobs.SpaceDrop:
+		return layerUnits(s, c)
+	case job.Space == jobs.SpaceWidth && oneByOne:
+		widthUnits(s, c, job)
+	case job.Space == jobs.SpaceWidth:
+		return sharedWidthUnits(s, c, job)
+	case oneByOne:
+		encloseSubBlocks(s, c, sizes.Dropped)
+	default:
+		return encloseLayers(s, c)
+	}
+	return nil
 }
 
 // groupUnits groups units that have no group yet, so that all units of a group have levels with the

@@ -56,9 +56,6 @@ func Search(ck *model.Checkpoint, job jobs.Run) (out Searched, err error) {
 	if c.Listed() && job.Runtime().Format == "hf" {
 		return out, fault.Job("--deployable %s: %s can only be exported as GGUF: use --deployable gguf", job.Deployable, c.Family())
 	}
-	if c.GGUFLayout() && job.Space == jobs.SpaceDrop {
-		return out, fault.Job("--space %s: no layers can be dropped from %s", job.Space, c.Family())
-	}
 	if job.Heal != "" {
 		if !evaluator.InEngine(c) || job.Evaluator == jobs.EvaluatorLlama {
 			return out, fault.Job("--heal: fine-tuning needs gradients, which llama.cpp does not give")

@@ -38,7 +38,7 @@ func canSample(r *rundir.Run, gradients bool) bool {
 		return false
 	}
 	for i, u := range r.Space.Units {
-		if !isModule(u.Name) {
+		if !isModule(u.Parts()[0]) {
 			return false
 		}
 		// Embeddings have no inputs, and a matrix that no prediction reads has one level without

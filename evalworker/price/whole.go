@@ -51,7 +51,7 @@ func wholeTable(r *rundir.Run, b *bank.Bank, texts []Text) (*search.Table, error
 			}
 			segments += text.Len() * perWindow
 		}
-		if isModule(u.Name) {
+		if isModule(u.Parts()[0]) {
 			t.Add(changes, errors, perWindow, predictions)
 		} else {
 			t.AddMeasured(measured)

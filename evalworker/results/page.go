@@ -265,9 +265,14 @@ func levelsOf(r *rundir.Run, config string) ([]int, error) {
 	out := make([]int, len(r.Space.Units))
 	for u, unit := range r.Space.Units {
 		name, listed := named[unit.Parts()[0]]
-		out[u] = unit.Level(name)
+		out[u] = -1
+		for _, part := range unit.Parts() {
+			out[u] = max(out[u], unit.Level(named[part]))
+		}
 		switch {
 		case out[u] >= 0:
+		case len(r.Space.Units[0].Owners) > 0: // Other units have narrowed or dropped all of its parts.
+			out[u] = 0
 		case listed:
 			return nil, fmt.Errorf("evalworker: %s has level %s for %s, which the space lacks", config, name, unit.Name)
 		case unit.Params == 0: // a sub-block that is kept is not listed

@@ -74,5 +74,5 @@ func (r *Run) timesOf(c search.Candidate) objective.Times {
 	if r.Clock != nil && r.Job.OnDevice() {
 		return r.Clock.Of(c)
 	}
-	return r.times.Of(c)
+	return r.times.OfIn(r.Space, c)
 }

@@ -17,8 +17,8 @@ import (
 func (r *Run) Assignment(c search.Candidate) level.Assignment {
 	levels := level.Assignment{}
 	for u, i := range c {
-		if l := r.Levels[u][i]; !l.Dense() && r.Space.Active(c, u) {
-			for _, module := range r.Space.Units[u].Parts() {
+		if l := r.Levels[u][i]; !l.Dense() {
+			for _, module := range r.Space.Parts(c, u) {
 				levels[module] = l
 			}
 		}
@@ -78,15 +78,12 @@ func (r *Run) BlockOf(module string) int {
 func (r *Run) Size(c search.Candidate) objective.Size {
 	s := objective.Size{Bytes: r.Space.Bytes(c), Times: r.timesOf(c)}
 	for u, i := range c {
-		if !r.Space.Active(c, u) {
-			continue
-		}
 		unit, l := &r.Space.Units[u], r.Levels[u][i]
 		weights := unit.Params
 		if l.Narrower() {
 			weights = unit.Levels[i].Bytes / level.DenseBytes // the weights that are left
 		}
-		s.MACs += l.MACs(weights)
+		s.MACs += r.Space.Remaining(c, u, l.MACs(weights))
 	}
 	return s
 }

@@ -30,12 +30,21 @@ type Table struct {
 // Of returns the times of a candidate: the sum of its parts, but no less than Least. A nil table
 // gives none.
 func (t *Table) Of(c search.Candidate) objective.Times {
+	return t.OfIn(&search.Space{Units: make([]search.Unit, len(c))}, c)
+}
+
+// OfIn is like Of for a space that may have shared units, which save no time in dropped layers.
+func (t *Table) OfIn(s *search.Space, c search.Candidate) objective.Times {
 	if t == nil {
 		return objective.Times{}
 	}
 	sum := t.Dense
 	for u, l := range c {
-		sum = plus(sum, t.Levels[u][l])
+		part := t.Levels[u][l]
+		if len(s.Units[u].Owners) > 0 {
+			part = objective.Times{Prefill: s.Remaining(c, u, part.Prefill), Decode: s.Remaining(c, u, part.Decode)}
+		}
+		sum = plus(sum, part)
 	}
 	return objective.Times{Prefill: max(sum.Prefill, t.Least.Prefill), Decode: max(sum.Decode, t.Least.Decode)}
 }
@@ -149,8 +158,10 @@ func measureLevels(s *search.Space, load loadTimer, report payload.Reporter) (*T
 			}
 			parts[i][l] = share{all.prefill / float64(len(units)), all.decode / float64(len(units))}
 		}
-		for _, u := range units[1:] { // one of each stays, since no file has none
-			smallest[u] = last
+		for k, u := range units {
+			if k > 0 || len(s.Units[u].Modules) > 0 { // One sub-block of each kind stays, or the first layer.
+				smallest[u] = last
+			}
 		}
 	}
 	least, err := compare(smallest)
@@ -183,7 +194,7 @@ func (s share) of(dense objective.Times) objective.Times {
 func sameShapes(s *search.Space) (shapes [][]int) {
 	at := map[string]int{}
 	for i, u := range s.Units {
-		key := fmt.Sprint(u.Group, " ", u.Params)
+		key := fmt.Sprint(u.Group, " ", u.Params, " ", len(u.Levels))
 		n, ok := at[key]
 		if !ok {
 			n = len(shapes)

@@ -139,7 +139,7 @@ func (t *training) subnetwork(c search.Candidate, candidate model.Variant) (mode
 		case l == level.Drop:
 			v[unit] = model.Replacement{Name: line[1]}
 		default:
-			for _, module := range model.Members(unit) {
+			for module := range (level.Assignment{unit: l}).ExpandFor(t.slot.Config()) {
 				part, err := t.slot.Part(module, l)
 				if err != nil {
 					return nil, nil, err

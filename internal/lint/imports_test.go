@@ -171,7 +171,7 @@ var tests = map[string][]string{
 	"internal/packed":            {"internal/kernel/kerneltest"},
 	"internal/llama":             {"internal/llama/llamatest", "internal/modeltest"},
 	"evalworker/training":        {"evalworker/training/trainingtest", "internal/modeltest"},
-	"evalworker/evaluator/llama": {"internal/llama/llamatest", "internal/modeltest", "level", "model/gguf"},
+	"evalworker/evaluator/llama": {"internal/jobs", "search", "space", "internal/llama/llamatest", "internal/modeltest", "level", "model/gguf"},
 	"evalworker/forecast":        {"evalworker", "evalworker/runtest", "internal/modeltest"},
 	"evalworker/inputs":          {"evalworker/runtest", "internal/modeltest"},
 	"evalworker/price":           {"evalworker", "evalworker/runtest", "internal/modeltest", "workflows"},

@@ -175,7 +175,8 @@ function drawLevels(width) {
     for (const id of ["outside", "levels-scale"]) byId(id).replaceChildren();
     return "";
   }
-  const inner = run.units.filter(u => !run.units.some(v => v.name.startsWith(u.name + ".") || v.name.startsWith(u.name + "_"))); // without sub-blocks around others
+  const layers = u => run.quantized && /[._]layers?$/.test(u.name);
+  const inner = run.units.filter(u => !layers(u) && !run.units.some(v => v.name.startsWith(u.name + ".") || v.name.startsWith(u.name + "_"))); // without sub-blocks around others
   const all = inner.flatMap(u => u.levels.map(l => l.kept)), low = run.quantized ? Math.min(...all) : 0, high = run.sparse ? 1 : Math.max(...all);
   const cells = inner.map(u => {
     const level = u.levels[levels[run.units.indexOf(u)]] ?? {name: "dropped with its sub-block", kept: 0};

@@ -31,8 +31,8 @@ type Model struct {
 	load       evaluator.LoadOptions
 	checkpoint *model.Checkpoint
 	config     model.Config
-	units      map[string]model.Module // by name
-	parts      map[string]model.Branch // sub-blocks by name
+	units      map[string]model.Module   // by name
+	parts      map[string][]model.Branch // sub-blocks by name
 
 	child   *llama.Process
 	device  llama.Device
@@ -49,12 +49,12 @@ func Loader(o Options) evaluator.Loader {
 		o.Getenv = os.Getenv
 	}
 	return func(ck *model.Checkpoint, load evaluator.LoadOptions) (evaluator.Evaluator, error) {
-		m := &Model{options: o, load: load, checkpoint: ck, config: ck.Config(), units: map[string]model.Module{}, parts: map[string]model.Branch{}}
+		m := &Model{options: o, load: load, checkpoint: ck, config: ck.Config(), units: map[string]model.Module{}, parts: map[string][]model.Branch{}}
 		for _, x := range m.config.Matrices() {
 			m.units[x.Name] = x
 		}
 		for _, br := range m.config.Branches() {
-			m.parts[br.Name] = br
+			m.parts[br.Name] = append(m.parts[br.Name], br)
 		}
 		return m, fault.Mark(fault.ErrJob, m.start(context.Background()))
 	}

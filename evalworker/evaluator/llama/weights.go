@@ -78,11 +78,9 @@ func (m *Model) contents(v model.Variant) (map[string]content, error) {
 		if l.Inputs != nil {
 			return nil, fault.Mark(fault.ErrCandidate, fmt.Errorf("%s is at level %s, which quantizes activations: use --evaluator engine", name, l.Name))
 		}
-		if br, ok := m.parts[name]; ok { // without an output nothing is added
-			last := br.Modules[len(br.Modules)-1]
-			out[last.Tensor] = content{key: "drop", unit: last}
-			if m.config.HasBias(last.Role) {
-				out[biasOf(last)] = content{key: "drop", unit: last}
+		if branches, ok := m.parts[name]; ok {
+			for _, br := range branches {
+				m.silence(br, out)
 			}
 			continue
 		}
@@ -98,6 +96,47 @@ func (m *Model) contents(v model.Variant) (map[string]content, error) {
 		}
 	}
 	return out, nil
+}
+
+// silence adds the contents with which a branch leaves the residual stream as it is.
+func (m *Model) silence(br model.Branch, out map[string]content) {
+	for _, module := range br.Modules {
+		if !module.Last() {
+			continue
+		}
+		out[module.Tensor] = content{key: "drop", unit: module}
+		if m.config.HasBias(module.Role) {
+			out[biasOf(module)] = content{key: "drop", unit: module}
+		}
+	}
+	if br.Scale != "" {
+		out[model.WeightOf(br.Scale)] = content{key: "drop", unit: layerScale, weights: column([]float32{1})}
+	}
+}
+
+// layerScale has the shape of the tensor [model.Branch.Scale].
+var layerScale = model.Module{Name: "the scale of a layer", Rows: 1, Cols: 1}
+
+// rowOrder returns the row of some weights for each row of their tensor. They have so many rows, and
+// a larger number stands for zeros.
+func (m *Model) rowOrder(unit model.Module, rows int) (func(int) int, error) {
+	if order := m.config.PairedRows(unit.Name); m.pairs && order != nil {
+		return order, nil
+	}
+	if rows == unit.Rows || unit.Role != model.QKV && unit.Role != model.GateUp {
+		return func(r int) int { return r }, nil
+	}
+	var portions []int // Each matrix in a narrowed joint one begins where it began before.
+	for i := range m.config.Portions(unit.Block, unit.Role.Sub()) * rows / unit.Rows {
+		portions = append(portions, i)
+	}
+	part, err := m.checkpoint.Part(unit.Name, portions)
+	return func(r int) int {
+		if at, found := slices.BinarySearch(part.Rows, r); found {
+			return at
+		}
+		return rows
+	}, err
 }
 
 // biasOf returns the tensor of a module's bias.
@@ -116,7 +155,7 @@ func (m *Model) dense(tensor string) (content, error) {
 			return content{unit: unit, weights: w}, err
 		}
 		if biasOf(unit) == tensor {
-			t, err := m.checkpoint.Tensor(unit.Name + ".bias")
+			t, err := m.checkpoint.Tensor(model.BiasOf(unit.Name))
 			if err != nil {
 				return content{}, err
 			}
@@ -125,7 +164,8 @@ func (m *Model) dense(tensor string) (content, error) {
 			return content{unit: unit, weights: column(bias)}, nil
 		}
 	}
-	return content{}, fmt.Errorf("the model has no tensor %s", tensor)
+	t, err := m.checkpoint.Tensor(tensor)
+	return content{unit: layerScale, weights: t.Weights()}, err
 }
 
 // writtenAtOnce is the number of weights in a message to the child.
@@ -145,9 +185,9 @@ func (m *Model) write(ctx context.Context, tensor string, c content) error {
 	if c.weights != nil {
 		has, width = c.weights.Shape()
 	}
-	place := func(r int) int { return r }
-	if order := m.config.PairedRows(c.unit.Name); m.pairs && order != nil {
-		place = order
+	place, err := m.rowOrder(c.unit, has)
+	if err != nil {
+		return err
 	}
 	row := make([]float32, cols)
 	var data []byte

@@ -103,7 +103,6 @@ func TestConvertedRefusals(t *testing.T) {
 	object(t, env, "export", mixture, "--text", text, "--seq-len", "32", "--max-seqs", "2", "--imatrix", importance)
 	for want, args := range map[string][]string{
 		"use --heal-method scales":             {"run", "--model", mixture, "--bpw", "5", "--deployable", "vllm", "--heal", "best", "--heal-method", "lora"},
-		"nas cannot make a mixture":            {"nas", "--model", mixture},
 		"transformers cannot keep the experts": {"run", "--model", mixture, "--bpw", "5", "--deployable", "transformers"},
 		"which has no experts":                 {"run", "--model", all["qwen3_5"].Folder(t), "--size", "Q4_K_M", "--imatrix", importance},
 	} {

@@ -36,7 +36,7 @@ func CheckSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on 
 	if kept := space.Undivided(searched, job); kept.Matrices > 0 {
 		on.Note("note    %d matrices (%s) stay in 16 bits, because their row length is not a multiple of any group size in --types", kept.Matrices, ui.Megabytes(kept.Bytes))
 	}
-	if c := ck.Config(); c.GGUFLayout() && job.Deployable == "" {
+	if c := ck.Config(); c.Listed() && job.Deployable == "" {
 		on.Note("note    no file format for %s can store the levels of --space %s, "+
 			"so this run only measures them; use --size to get a GGUF file", c.Family(), job.Space)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/search"
+	"github.com/paretopress/paretopress/space"
 )
 
 // SubnetsPlan is a search for subnetworks that is about to be started or resumed.
@@ -91,21 +91,27 @@ func (rs *Resolver) setSubnetSize(ctx context.Context, job *jobs.Subnets) error 
 	if err != nil {
 		return err
 	}
-	if c := ck.Config(); c.GGUFLayout() {
+	if c := ck.Config(); c.Listed() {
 		return fmt.Errorf("nas cannot make %s narrower or shallower; use paretopress run --size to quantize it", c.Family())
 	}
-	whole := level.DenseBytes * ck.Config().Parameters()
-	job.SetSize(whole)
-	size, err := search.ParseSize(job.Size)
+	if err := ck.Config().CheckGGUF(); err != nil && !job.NoQuantize {
+		return fmt.Errorf("nas ends with a GGUF file, which cannot hold this model (%w): add --no-quantize", err)
+	}
+	s, _, err := space.Build(ck.Config(), jobs.Run{Space: jobs.SpaceWidth, Widths: job.Widths, Groups: job.Groups}, space.Sizes{})
 	if err != nil {
+		return err
+	}
+	whole, byDefault := s.Bytes(make(search.Candidate, len(s.Units))), job.Size == ""
+	least := max(s.LeastBytes(), whole-int64((1-job.Smallest)*float64(whole-s.FixedBytes)))
+	job.SetSize(whole)
+	switch size, err := search.ParseSize(job.Size); {
+	case err != nil:
 		return fault.BadSetting("size", "%w", err)
-	}
-	var blocks int64 // their bytes
-	for _, m := range ck.Config().Modules() {
-		blocks += level.DenseBytes * int64(m.Rows) * int64(m.Cols)
-	}
-	if least := whole - int64((1-job.Smallest)*float64(blocks)); size < least {
-		return fault.BadSetting("size", "%s is less than the smallest subnetwork that is trained, %s (--smallest %v)", job.Size, ui.Megabytes(least), job.Smallest)
+	case size < least && byDefault: // Much of the model is its embedding.
+		job.Size = fmt.Sprintf("%dkB", (least+whole)/2/1000+1)
+	case size < least:
+		return fault.BadSetting("size", "%s is less than the smallest subnetwork that is trained, %s (--smallest %v)",
+			job.Size, ui.Megabytes(least), job.Smallest)
 	}
 	return nil
 }
