@@ -3,9 +3,9 @@ package search
 import (
 	"fmt"
 	"math"
+	"slices"
+	"strings"
 	"testing"
-
-	"github.com/stretchr/testify/require"
 )
 
 // sharedSpace has one width for the MLPs of four layers, of which the last three can be dropped.
@@ -19,17 +19,24 @@ func sharedSpace(t *testing.T) *Space {
 		s.Units = append(s.Units, Unit{Name: fmt.Sprint(b, ".layer"), Group: "layers", Params: 15, Levels: levels, Modules: []string{attn, mlp}})
 		s.Units[0].Modules, s.Units[0].Owners = append(s.Units[0].Modules, mlp), append(s.Units[0].Owners, b+1)
 	}
-	require.NoError(t, s.Validate())
+	if err := s.Validate(); err != nil {
+		t.Fatal(err)
+	}
 	return s
 }
 
 func TestSharedConfig(t *testing.T) {
 	s, c := sharedSpace(t), Candidate{1, 0, 1, 0, 1}
-	require.EqualValues(t, 2*(40+30), s.Bytes(c))
-	require.ElementsMatch(t, [][2]string{
-		{"0.attn", "dense"}, {"0.mlp", "width-2"}, {"1.attn", "drop"}, {"1.mlp", "drop"},
-		{"2.attn", "dense"}, {"2.mlp", "width-2"}, {"3.attn", "drop"}, {"3.mlp", "drop"},
-	}, s.Config(c))
+	if got := s.Bytes(c); got != 2*(40+30) {
+		t.Errorf("got %d bytes, want 140", got)
+	}
+	want := [][2]string{
+		{"0.mlp", "width-2"}, {"2.mlp", "width-2"}, {"0.attn", "dense"}, {"1.attn", "drop"},
+		{"1.mlp", "drop"}, {"2.attn", "dense"}, {"3.attn", "drop"}, {"3.mlp", "drop"},
+	}
+	if got := s.Config(c); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }
 
 // TestSharedKnapsack compares the knapsack with a search through all candidates.
@@ -43,9 +50,12 @@ func TestSharedKnapsack(t *testing.T) {
 			}
 		}
 		got, err := s.CheapestAt(Target{TargetSize, float64(size)}, costs)
-		require.NoError(t, err)
-		require.LessOrEqual(t, s.Bytes(got), size)
-		require.Equal(t, least, s.sumOfCosts(got, costs), "at %d bytes", size)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if cost := s.sumOfCosts(got, costs); s.Bytes(got) > size || cost != least {
+			t.Errorf("got %d bytes at cost %v, want at most %d at cost %v", s.Bytes(got), cost, size, least)
+		}
 	}
 }
 
@@ -53,9 +63,13 @@ func TestSharedBaselinesFit(t *testing.T) {
 	s := sharedSpace(t)
 	for size := int64(50); size <= 360; size += 10 {
 		random, err := s.RandomCandidates(Target{TargetSize, float64(size)}, 5, 1)
-		require.NoError(t, err)
+		if err != nil {
+			t.Fatal(err)
+		}
 		for _, c := range append(random, s.Uniform(random[0])) {
-			require.LessOrEqual(t, s.Bytes(c), size, c)
+			if s.Bytes(c) > size {
+				t.Errorf("%v has %d bytes, want at most %d", c, s.Bytes(c), size)
+			}
 		}
 	}
 }
@@ -64,6 +78,8 @@ func TestOwnersAreChecked(t *testing.T) {
 	for _, owners := range [][]int{{1, 2, 3}, {1, 2, 3, 4, 4}, {0, 2, 3, 4}, {1, 2, 3, 9}, {2, 1, 3, 4}} {
 		s := sharedSpace(t)
 		s.Units[0].Owners = owners
-		require.ErrorContains(t, s.Validate(), "owners", owners)
+		if err := s.Validate(); err == nil || !strings.Contains(err.Error(), "owners") {
+			t.Errorf("owners %v: got %v, want an error about them", owners, err)
+		}
 	}
 }
