@@ -50,7 +50,7 @@ func TestExportListed(t *testing.T) {
 		"can only be exported as GGUF": func(in *ExportInput) { in.Format, in.Out = FormatHuggingFace, filepath.Join(dir, "hf") },
 		"without --bank":               func(in *ExportInput) { in.Bank = dir },
 		"is the source":                func(in *ExportInput) { in.Out = source },
-		"qwen3moe.":                    func(in *ExportInput) { in.Model = source + ".none"; runtest.WriteFile(t, in.Model, headOnly()) },
+		"token_embd.weight is missing": func(in *ExportInput) { in.Model = source + ".none"; runtest.WriteFile(t, in.Model, headOnly()) },
 	} {
 		in := in
 		in.Force = true
