@@ -85,6 +85,7 @@ func (p *params) checkUnknownJSON() {
 	for _, m := range p.json {
 		switch {
 		case p.known[m.Key] || m.Key == exactKey || idleJSON.MatchString(m.Key) || switchedOff.Match(m.Value):
+		case m.Key == "pruned_vocabulary": // Package vocab writes this note.
 		case arithmeticJSON.MatchString(m.Key):
 			unknown, arithmetic = append(unknown, m.Key), append(arithmetic, m.Key)
 		case p.of.units == tensorNames: // Checkpoints of the older families are full of harmless notes.

@@ -204,3 +204,16 @@ func TestScriptNamesAreUnicodes(t *testing.T) {
 		}
 	}
 }
+
+func TestRecordCausesNoWarning(t *testing.T) {
+	kept := make(Kept, 256)
+	for id := range kept {
+		kept[id] = id
+	}
+	for name, family := range modeltest.ConvertedFamilies() {
+		ck, record := open(t, family.Folder(t)), &Record{Languages: []string{"en"}}
+		pruned := written(t, Cut{Model: ck, Kept: kept, Record: record})
+		require.Equal(t, record, RecordOf(pruned), name)
+		require.Equal(t, ck.Warnings(), pruned.Warnings(), name)
+	}
+}
