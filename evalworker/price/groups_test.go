@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/level"
@@ -72,6 +73,15 @@ func TestPerturbedRowsBorrowErrorsOfTheirExpert(t *testing.T) {
 	}
 	require.Equal(t, []float32{0.5, 0, 2, 0, 0, 1, 0, 0.5, 0, 0}, errors[:10])
 	require.ElementsMatch(t, []float32{0, 0.5}, errors[10:], "the expert without a sampled row")
+}
+
+func TestInputErrorsDoNotExceedTheInputs(t *testing.T) {
+	squares := slices.Repeat([]float64{1}, 32)
+	row := &model.Matrix{Rows: 1, Cols: 32, Data: slices.Repeat([]float32{1}, 32)}
+	squares[0], row.Data[0] = 1e12, 0
+	costs := map[string]bank.Cost{}
+	addInputErrors(costs, squares, row, []float64{1})
+	require.Equal(t, 31.0, costs["int8-g32"].Error)
 }
 
 func TestRoundingVarianceMatchesRoundedInputs(t *testing.T) {

@@ -45,7 +45,11 @@ func addInputErrors(costs map[string]bank.Cost, squares []float64, base *model.M
 	for _, t := range []packed.GGMLType{packed.Q8_0, packed.Q6K} { // one for each size of blocks
 		sum := 0.0
 		for first := 0; first+t.Block() <= len(squares); first += t.Block() {
-			sum += roundingVariance(squares[first:][:t.Block()]) * sumOf(columns[first:][:t.Block()])
+			block := squares[first:][:t.Block()]
+			variance := roundingVariance(block)
+			for j, square := range block {
+				sum += min(variance, square) * columns[first+j] // At worst, an input is rounded to 0.
+			}
 		}
 		costs[level.OfGGML(t).KernelInputs(0).String()] = bank.Cost{Error: sum}
 	}
@@ -55,17 +59,12 @@ func addInputErrors(costs map[string]bank.Cost, squares []float64, base *model.M
 // from the inputs' mean squares. The step is 1/127 of the largest input. That is either a channel
 // that is always large, or the largest of n normal values, whose square is about 2·ln n variances.
 func roundingVariance(squares []float64) float64 {
-	n := float64(len(squares))
-	largest := slices.Max(squares) + 2*math.Log(n)*sumOf(squares)/n
-	return largest / (127 * 127) / 12
-}
-
-// sumOf adds numbers in order, so that the result is the same on all processors.
-func sumOf(numbers []float64) (sum float64) {
-	for _, x := range numbers {
-		sum += x
+	n, sum := float64(len(squares)), 0.0
+	for _, square := range squares {
+		sum += square
 	}
-	return sum
+	largest := slices.Max(squares) + 2*math.Log(n)*sum/n
+	return largest / (127 * 127) / 12
 }
 
 // addInputPrices adds what a module's inputs cost to the products of the levels of its unit.
