@@ -20,14 +20,19 @@ func (e *hfExport) ggufTokenizer(config *ordered.Object, files map[string][]byte
 	if files["tokenizer_config.json"], err = v.TokenizerConfigJSON(); err != nil {
 		return err
 	}
-	for _, token := range []struct {
-		key string
-		id  int
-	}{{"bos_token_id", v.BOS}, {"eos_token_id", v.EOS}, {"pad_token_id", v.Pad}} {
-		config.Set(token.key, nil)
-		if token.id >= 0 {
-			config.Set(token.key, token.id)
+	setIDs := func(o *ordered.Object) {
+		for i, id := range []int{v.BOS, v.EOS, v.Pad} {
+			key := []string{"bos_token_id", "eos_token_id", "pad_token_id"}[i]
+			o.Set(key, nil)
+			if id >= 0 {
+				o.Set(key, id)
+			}
 		}
+	}
+	setIDs(config)
+	if text, err := ordered.Parse(config.Get("text_config")); err == nil { // It has defaults of its own.
+		setIDs(&text)
+		config.Set("text_config", text)
 	}
 	vocab.RecordOf(e.ck).WriteConfig(config)
 	g, err := e.ck.Generation()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/fault"
 )
@@ -106,6 +107,9 @@ func (c Config) Summary(name string) string {
 // Family names the architecture for messages, as "architecture gemma4". GGUF files call Mixtral's
 // llama too, so a mixture is said to be one.
 func (c Config) Family() string {
+	if c.Listed() && slices.ContainsFunc(families, func(f *family) bool { return f.gguf == c.Arch }) {
+		return "this variant of architecture " + c.Arch
+	}
 	if c.Experts.Count > 0 {
 		return "a mixture-of-experts (MoE) model of architecture " + c.Arch
 	}

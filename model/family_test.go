@@ -80,7 +80,7 @@ func TestUnknownKeysOfANewFamily(t *testing.T) {
 	require.ErrorIs(t, err, ErrUnsupported)
 	require.ErrorContains(t, err, "attn_logit_softcapping in config.json")
 
-	p, err := readConfig([]byte(config+`"attn_logit_softcapping": null, "trained_by": "us"}`), nil)
+	p, err := readConfig([]byte(config+`"attn_logit_softcapping": null, "max_grad_norm": 1, "trained_by": "us"}`), nil)
 	require.NoError(t, err)
 	require.Len(t, p.warnings, 1)
 	assert.Contains(t, p.warnings[0], "config.json has trained_by,")

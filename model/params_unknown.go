@@ -1,7 +1,6 @@
 package model
 
 import (
-	"bytes"
 	"fmt"
 	"regexp"
 	"slices"
@@ -43,7 +42,7 @@ func (p *params) checkUnknownKeys() {
 		// Such keys describe a rotation of inputs, of which one kind is known.
 		rotated := strings.HasPrefix(entry.Key, "prism.") && !slices.Contains(knownRotationKeys, strings.TrimPrefix(entry.Key, RotationKeys))
 		p.unsupportedIf(rotated || own && !p.known[key] && !beginsWithAny(key, p.ignored) && !idle(key) && !p.off(key),
-			"metadata key %s, which changes what the model computes", entry.Key)
+			"metadata key %s, which is unknown and may change what the model computes", entry.Key)
 	}
 }
 
@@ -66,6 +65,7 @@ var (
 	idleJSON = regexp.MustCompile(`^_|^(output_router|output_attentions|output_hidden|return|use_cache|cache|unsloth|vision|video|` +
 		`image|audio|id2|label2|mtp_use|language_model_only|quantization|init|transformers|pretraining|summary_|router_(aux|jitter))` +
 		`|^((multimodal_)?projector_|spatial_merge_size$|out_hidden_size$)` +
+		`|loss|grad_|gradient|flash|liger|^lora_|train_|training|checkpoint|optimizer|_implementation$|^pruned_vocabulary$` +
 		`|(dtype|_version|_token_id|_token_index|dropout)$` +
 		`|^(architectures|model_type|is_causal|problem_type|auto_map|model_name|chunk_size_feed_forward|max_window_layers)$`)
 	// arithmeticJSON matches keys that change the arithmetic in the architectures that have them.
@@ -78,6 +78,13 @@ var (
 	tolerant = strings.Fields("llama mistral qwen2 qwen3 gpt2 gemma3_text granitemoe mixtral qwen3_moe qwen3_5 qwen3_5_moe gemma4")
 )
 
+// bringsCode reports whether config.json names custom code for the model. Phi's checkpoints name a
+// copy of transformers' own module, which does not count.
+func (p *params) bringsCode() bool {
+	modules := string(p.json.Get("auto_map"))
+	return strings.Contains(modules, "AutoModel") && !strings.Contains(modules, "modeling_phi3.Phi3ForCausalLM")
+}
+
 // checkUnknownJSON refuses the unknown keys of config.json that may change the arithmetic, judging
 // by their names or because the checkpoint brings its own code. It warns of the others.
 func (p *params) checkUnknownJSON() {
@@ -85,7 +92,6 @@ func (p *params) checkUnknownJSON() {
 	for _, m := range p.json {
 		switch {
 		case p.known[m.Key] || m.Key == exactKey || idleJSON.MatchString(m.Key) || switchedOff.Match(m.Value):
-		case m.Key == "pruned_vocabulary": // Package vocab writes this note.
 		case arithmeticJSON.MatchString(m.Key):
 			unknown, arithmetic = append(unknown, m.Key), append(arithmetic, m.Key)
 		case p.of.units == tensorNames: // Checkpoints of the older families are full of harmless notes.
@@ -94,13 +100,13 @@ func (p *params) checkUnknownJSON() {
 	}
 	switch names, arch := strings.Join(unknown, ", "), p.of.types[0]; {
 	case len(unknown) == 0:
-	case bytes.Contains(p.json.Get("auto_map"), []byte("AutoModel")):
+	case p.bringsCode():
 		err := fault.Unsupported("%s in config.json, a setting for the model's custom code (auto_map), "+
 			"which architecture %s of llama.cpp does not implement", names, p.of.gguf)
 		p.fail(advise(err, "remove auto_map from config.json if the model does not need its code"))
 	case len(arithmetic) > 0 && !slices.Contains(tolerant, arch):
-		err := fault.Unsupported("%s in config.json asks for arithmetic that architecture %s lacks", strings.Join(arithmetic, ", "), arch)
-		p.fail(advise(err, "remove it from config.json if the model does not need it"))
+		err := fault.Unsupported("%s in config.json may ask for arithmetic that architecture %s lacks", strings.Join(arithmetic, ", "), arch)
+		p.fail(advise(err, "if the model does not need that, edit config.json in a local copy"))
 	default:
 		p.warnings = append(p.warnings, fmt.Sprintf("config.json has %s, which architecture %s does not know and which is left out: "+
 			"if that changes what the model computes, the file will behave differently from the original", names, arch))

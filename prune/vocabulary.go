@@ -65,6 +65,9 @@ func (v Vocabulary) Select(ck *model.Checkpoint) (vocab.Cut, error) {
 		}
 		record.Scripts = record.Scripts.With(scripts)
 	}
+	if err := checkEarlierCut(vocab.RecordOf(ck), record.Scripts); err != nil {
+		return cut, err
+	}
 	if cut.Kept, err = vocab.Complete(ck, func(id int) bool { return wanted[id] }); err != nil {
 		return cut, err
 	}
@@ -72,6 +75,16 @@ func (v Vocabulary) Select(ck *model.Checkpoint) (vocab.Cut, error) {
 	record.After = len(cut.Kept)
 	record.Saved = each * int64(record.Before-record.After)
 	return cut, err
+}
+
+// checkEarlierCut refuses scripts whose tokens an earlier pruning has removed. earlier may be nil.
+func checkEarlierCut(earlier *vocab.Record, wanted vocab.Scripts) error {
+	for _, script := range wanted {
+		if earlier != nil && script != "Latin" && !slices.Contains(earlier.Scripts, script) { // ASCII always stays.
+			return fmt.Errorf("its %s tokens have already been removed, so start from the original model", script)
+		}
+	}
+	return nil
 }
 
 // addSample marks the tokens of a sample and its margin as wanted, and returns its scripts.

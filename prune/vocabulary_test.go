@@ -48,3 +48,18 @@ func TestVocabularyRefusesPoorSamples(t *testing.T) {
 		require.ErrorIs(t, err, ErrShortSample)
 	}
 }
+
+func TestVocabularyRefusesRemovedLanguages(t *testing.T) {
+	ck, err := model.Open(modeltest.Multilingual(t, false))
+	require.NoError(t, err)
+	defer func() { require.NoError(t, ck.Close()) }()
+	cut, err := Vocabulary{Languages: []string{"en"}}.Select(ck)
+	require.NoError(t, err)
+	path := cut.Path(t.TempDir(), "english")
+	require.NoError(t, cut.Write(t.Context(), path))
+	english, err := model.Open(path)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, english.Close()) }()
+	_, err = Vocabulary{Languages: []string{"ru"}}.Select(english)
+	require.ErrorContains(t, err, "Cyrillic tokens have already been removed")
+}

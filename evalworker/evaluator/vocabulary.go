@@ -30,12 +30,13 @@ func (l VocabularyLoss) String() string {
 }
 
 // Plus returns a KL divergence over the kept tokens plus the loss, in nats per token. Words for how
-// close a model is go by this sum. A nil loss adds nothing.
+// close a model is go by this sum. It includes the logarithm of Length, because text in a removed
+// language is spelled in bytes, which both models predict alike. A nil loss adds nothing.
 func (l *VocabularyLoss) Plus(kl float64) float64 {
 	if l == nil {
 		return kl
 	}
-	return kl - math.Log1p(-l.Removed)
+	return kl - math.Log1p(-l.Removed) + math.Log(max(1, l.Length))
 }
 
 // lossWindows is the largest number of windows on which the removed probability is measured.

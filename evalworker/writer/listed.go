@@ -37,8 +37,8 @@ func WriteListed(ctx context.Context, pool *evaluator.Pool, in Input, why error,
 		return out, why
 	}
 	if !copies {
-		return out, fault.Job("writer: architecture %s can only be exported as GGUF: use --format gguf "+
-			"with --config, and without --bank, --delta, --text, --dense or --simulated", c.Arch)
+		return out, fault.Job("writer: %s can only be exported as GGUF: use --format gguf "+
+			"with --config, and without --bank, --delta, --text, --dense or --simulated", c.Family())
 	}
 	var levels level.Assignment
 	if in.Config != "" {

@@ -212,7 +212,7 @@ func (c Checker) runtimeFor(ctx context.Context, name string, original *model.Ch
 	folders := slices.ContainsFunc(files, func(ck *model.Checkpoint) bool { return ck.GGUFPath() == "" })
 	switch {
 	case name == evaluator.Engine && listed:
-		return nil, fault.BadSetting("evaluator", "the built-in engine does not support architecture %q", original.Config().Arch)
+		return nil, fault.BadSetting("evaluator", "the built-in engine does not support %s", original.Config().Family())
 	case name == llama.Name && folders:
 		return nil, fault.BadSetting("evaluator", "llama.cpp runs only GGUF files, not model directories")
 	case name == evaluator.Engine, name == "" && folders && !listed:

@@ -120,8 +120,8 @@ func (rs *Resolver) CheckLlama(ctx context.Context, job jobs.Run, ck *model.Chec
 		return nil
 	}
 	if _, err := library.Find(rs.LlamaFolder(), rs.Getenv); err != nil {
-		return fmt.Errorf("the built-in engine does not support architecture %q, and %w; "+
-			"export --config can quantize such a model without llama.cpp", ck.Config().Arch, err)
+		return fmt.Errorf("the built-in engine does not support %s, and %w; "+
+			"export --config can quantize such a model without llama.cpp", ck.Config().Family(), err)
 	}
 	return nil
 }
