@@ -56,6 +56,11 @@ func checkNamed(named string, job jobs.Run) error {
 		if err := evalworker.CheckNamed(path); err != nil {
 			return fault.BadSetting("out", "%w", catalog.Taken(err))
 		}
+		_, discard, err := durable.Stage(path) // hours before the file is written there
+		if err != nil {
+			return fault.BadSetting("out", "%w", err)
+		}
+		discard()
 	}
 	return nil
 }
