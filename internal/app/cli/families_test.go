@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -25,8 +26,8 @@ var features = []struct{ name, command string }{
 	{"Fine-tuning", "finetune --dry-run"},
 }
 
-// TestFamilyTable tries every feature on a tiny model of every family, and checks that the manual
-// says what happened. With -rewrite it updates the manual.
+// TestFamilyTable takes a tiny model of every family through all formats, tries every feature on it,
+// and checks that the manual says what happened. With -rewrite it updates the manual.
 func TestFamilyTable(t *testing.T) {
 	modeltest.Slow(t)
 	env, text := dataEnv(t), proseFile(t)
@@ -37,6 +38,7 @@ func TestFamilyTable(t *testing.T) {
 	table += "\n|" + strings.Repeat("---|", len(features)+1) + "\n"
 	for _, family := range slices.Sorted(slices.Values(model.Families())) {
 		checkpoint := tinyModelOf(t, family)
+		checkRoundTrip(t, family, checkpoint, text)
 		table += fmt.Sprintf("| `%s` |", family)
 		for _, f := range features {
 			r := call(t, env, append(strings.Fields(f.command), "--model", checkpoint, "--text", text,
@@ -63,6 +65,28 @@ func TestFamilyTable(t *testing.T) {
 		return
 	}
 	require.Equal(t, want, string(page), "run this test with -rewrite")
+}
+
+// checkRoundTrip converts a checkpoint from each format into the next. Every result must have the
+// NLL of the first, apart from the rounding to 16 bits.
+func checkRoundTrip(t *testing.T, family, source, text string) {
+	t.Helper()
+	env, scoring := dataEnv(t), []string{"--text", text, "--seq-len", "16", "--max-seqs", "2"}
+	nll := func(path string) float64 {
+		r := call(t, env, append([]string{"eval", "--model", path, "--numerics", "exact", "--json"}, scoring...)...)
+		require.Zero(t, r.code, "%s: %s", family, r.err)
+		var score struct{ NLL float64 }
+		require.NoError(t, json.Unmarshal([]byte(r.out), &score))
+		return score.NLL
+	}
+	want := nll(source)
+	for _, format := range []string{"gguf", "hf", "mlx", "gguf"} {
+		out := filepath.Join(t.TempDir(), "model."+format)
+		r := call(t, env, append([]string{"export", "--model", source, "--format", format, "--out", out}, scoring...)...)
+		require.Zero(t, r.code, "%s to %s: %s", family, format, r.err)
+		require.InEpsilon(t, want, nll(out), 2e-3, "%s to %s", family, format)
+		source = out
+	}
 }
 
 func tinyModelOf(t *testing.T, family string) string {
