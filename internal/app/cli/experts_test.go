@@ -48,7 +48,7 @@ func TestExportExperts(t *testing.T) {
 		"the model has no experts":                {modeltest.Folder(t), "--experts", "1", "--text", text},
 	} {
 		r := call(t, env, append([]string{"export", "--out", filepath.Join(dir, "new.gguf")}, args...)...)
-		if r.code == 0 || !strings.Contains(r.err, want) || strings.Count(r.err, "\n") != 1 {
+		if r.code == 0 || !strings.Contains(r.err, want) || errorLines(r.err) != 1 {
 			t.Errorf("%v: code %d, %s", args, r.code, r.err)
 		}
 	}

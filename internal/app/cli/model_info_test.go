@@ -35,8 +35,13 @@ func TestUnknownFamily(t *testing.T) {
 	}
 	for _, args := range [][]string{{"run", "--size", "1MB"}, {"run", "--size", "1MB", "--dry-run"}, {"finetune"}} {
 		r := call(t, env, append(args, "--model", model, "--text", text)...)
-		if r.code != 1 || strings.Count(r.err, "\n") != 1 || !strings.Contains(r.err, "qwen3moe.") || !strings.Contains(r.err, "export --config") {
+		if r.code != 1 || errorLines(r.err) != 1 || !strings.Contains(r.err, "qwen3moe.") || !strings.Contains(r.err, "export --config") {
 			t.Errorf("%v: exit code %d, %s", args, r.code, r.err)
 		}
 	}
+}
+
+// errorLines counts the lines of stderr, apart from the warning that a file does not fit its family.
+func errorLines(stderr string) int {
+	return strings.Count(stderr, "\n") - strings.Count(stderr, "does not fit the family")
 }
