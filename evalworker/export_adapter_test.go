@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/model/gguf"
 )
 
 // lowRankTraining makes a training folder for factors of rank 2 on a configuration.
@@ -211,7 +213,17 @@ func TestHealedAdapterExports(t *testing.T) {
 		}
 		made = append(made, res)
 	}
-	if !bytes.Equal(runtest.ReadFile(t, made[0].Path), runtest.ReadFile(t, made[1].Path)) || made[1].Adapter != filepath.Join(dir, "best-healed", "m-lora.gguf") || made[1].AdapterBytes < healed.Beside {
+	tensors := func(path string) []gguf.Tensor { // The model's name may be left out to keep the size.
+		g, err := gguf.Parse(runtest.ReadFile(t, path))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return g.Tensors
+	}
+	if total := made[1].Bytes + made[1].AdapterBytes; total > size {
+		t.Errorf("the model and its adapter have %d bytes, want at most %d", total, size)
+	}
+	if !reflect.DeepEqual(tensors(made[0].Path), tensors(made[1].Path)) || made[1].Adapter != filepath.Join(dir, "best-healed", "m-lora.gguf") || made[1].AdapterBytes < healed.Beside {
 		t.Errorf("%+v, before healing %+v", made[1], made[0])
 	}
 	const named = 32 // each file is longer by the name of the model, which only the export knows, padded to a multiple of 32
