@@ -13,6 +13,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/level"
+	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
 )
 
@@ -160,6 +161,26 @@ func seedOf(module string) uint64 {
 // priceTable has the prices of the levels of a module, as [search.Table] has for a unit.
 type priceTable struct{ products, squares, errors []float64 }
 
+// capOutliers corrects a level that seems to cost more than one with over twice its squared error:
+// it gets that level's cost per error. In an embedding, one sampled row stands for hundreds and can
+// dominate an estimate. Gemma 3 270M then got iq4_nl although q5_1 fitted, at over twice the KL.
+func (t priceTable) capOutliers() {
+	n := len(t.errors)
+	for i := range n {
+		for coarse := range n {
+			own, limit := t.products[i*n+i], t.products[coarse*n+coarse]
+			if own <= limit || 2*t.errors[i] >= t.errors[coarse] {
+				continue
+			}
+			factor := math.Sqrt(limit / own * (t.errors[i] / t.errors[coarse]))
+			for j := range n { // The diagonal gets the factor twice.
+				t.products[i*n+j] *= factor
+				t.products[j*n+i] *= factor
+			}
+		}
+	}
+}
+
 // ratios are the prices of the levels of a kind of module relative to one of them.
 type ratios struct {
 	product, square, error []float64 // by level
@@ -268,6 +289,9 @@ func sampledTable(r *rundir.Run, b *bank.Bank, texts []Text) (*search.Table, err
 			one := new(search.Table)
 			one.Add(changes, errors, perWindow, predictions)
 			tables[module] = priceTable{one.Products[0], one.Squares[0], one.Errors[0]}
+			if !model.IsInBlock(module) {
+				tables[module].capOutliers()
+			}
 			if len(p.levels) > 1 || p.base.Dense() {
 				known[p.kind] = append(known[p.kind], tables[module])
 			}
