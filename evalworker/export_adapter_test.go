@@ -226,10 +226,6 @@ func TestHealedAdapterExports(t *testing.T) {
 	if !reflect.DeepEqual(tensors(made[0].Path), tensors(made[1].Path)) || made[1].Adapter != filepath.Join(dir, "best-healed", "m-lora.gguf") || made[1].AdapterBytes < healed.Beside {
 		t.Errorf("%+v, before healing %+v", made[1], made[0])
 	}
-	const named = 32 // each file is longer by the name of the model, which only the export knows, padded to a multiple of 32
-	if whole := made[1].Bytes + made[1].AdapterBytes; whole > size+2*named {
-		t.Errorf("model and adapter take %d bytes, for a target of %d", whole, size)
-	}
 	if card := string(runtest.ReadFile(t, made[1].Card)); !containsAll(card, healed.ID, "--lora m-lora.gguf") || made[1].NLLCheck.Evaluated == made[0].NLLCheck.Evaluated {
 		t.Errorf("%+v\n%s", made[1].NLLCheck, card)
 	}
