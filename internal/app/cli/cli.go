@@ -77,7 +77,7 @@ func Run(ctx context.Context, o Options) int {
 	switch {
 	case err == nil || errors.Is(err, ui.ErrInterrupted):
 	case code == exitInterrupted:
-		fmt.Fprintln(s.Stderr, "paretopress: interrupted")
+		_, _ = fmt.Fprintln(s.Stderr, "paretopress: interrupted")
 	case s.Log != nil:
 		s.Log.Error(ui.OneLine(err))
 	default:

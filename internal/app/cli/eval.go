@@ -149,7 +149,7 @@ func (s *session) eval(ctx context.Context, in score.Input, shorten bool) error 
 		return err
 	}
 	w := s.launcher.Workbench()
-	defer w.Close()
+	defer func() { _ = w.Close() }()
 	var res score.Result
 	err := s.Step("eval", func(report payload.Reporter) (err error) {
 		res, err = w.ScoreModel(ctx, in, report)

@@ -217,7 +217,7 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput, vocabul
 		}
 	}
 	w := s.launcher.Workbench()
-	defer w.Close()
+	defer func() { _ = w.Close() }()
 	p := s.NewProgress()
 	task := "" // in progress
 	res, err := w.Export(ctx, in, func(now payload.Progress) {

@@ -65,7 +65,7 @@ func (s *session) sort(ctx context.Context, in evalworker.SortInput) (err error)
 		return err
 	}
 	w := evalworker.NewWorkbench(s.resolver.Options())
-	defer w.Close()
+	defer func() { _ = w.Close() }()
 	p := s.NewProgress()
 	defer p.Close()
 	_, err = w.Sort(ctx, in, p.Reporter("sort"))

@@ -85,7 +85,7 @@ func (pr *Printer) newDryRunReport(p resolve.RunPlan, e resolve.Estimate) (r dry
 	pr.Resolver.SayTemplate(p.Job, e.Model)
 	pr.Resolver.SayTask(p.Job.Task)
 	pr.Resolver.SayImportance(p.Job, e.Model)
-	r.Cost.Units, r.Cost.SearchMACs = len(p.Searched.Space.Units), searchMACs(p.Job, e.Model.Config())
+	r.Cost.Units, r.Cost.SearchMACs = len(p.Searched.Units), searchMACs(p.Job, e.Model.Config())
 	r.Cost.Levels, err = bankLevels(p.Job, p.Searched.Space)
 	return r, err
 }
