@@ -148,7 +148,8 @@ func (t *training) load(b *bank.Bank) (err error) {
 	}
 	if len(t.targets) == 0 {
 		if t.job.Method == string(sparseft.Scales) {
-			return fault.Job("--method %s: no linear module has a level with scales; give a --config that quantizes some", sparseft.Scales)
+			return fault.Job("--method %s: no linear module has a level with scales; "+
+				"give a --config that quantizes some, or use run --size --heal on the original model", sparseft.Scales)
 		}
 		return fault.Job("there is nothing to train: every linear module is dropped")
 	}

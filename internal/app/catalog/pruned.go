@@ -23,11 +23,12 @@ func (cat *Catalog) PrunedCopies() (dirs []string) {
 	return dirs
 }
 
-// PrunedCopiesOf returns the directories of the pruned copies that the run in a directory reads.
+// PrunedCopiesOf returns the directories of the pruned copies that the job in a directory reads.
 func (cat *Catalog) PrunedCopiesOf(folder string) []string {
-	job, _ := jobs.ReadRun(folder) // Other kinds of jobs read none.
+	job, _ := jobs.ReadRun(folder) // The directory holds at most one of the two.
+	training, _ := jobs.ReadTraining(folder)
 	return slices.DeleteFunc(cat.PrunedCopies(), func(dir string) bool {
-		return durable.Covers(dir, job.Model, job.Teacher) == ""
+		return durable.Covers(dir, job.Model, job.Teacher, training.Teacher) == ""
 	})
 }
 

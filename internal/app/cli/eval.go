@@ -189,7 +189,11 @@ func (s *session) printEval(r evalReport, teacher string) error {
 	if r.textReport != nil {
 		s.Printf("tokens  %d\nnll     %s nats per token (perplexity %.3f)\n", r.Tokens, ui.WithError(r.NLL, r.NLLErr), r.PPL)
 		if r.KL != nil {
-			s.Printf("kl      %s nats per token from %s: %s\n", ui.WithError(*r.KL, *r.KLErr), teacher, objective.Closeness(r.Vocabulary.Plus(*r.KL)))
+			closeness := objective.Closeness(r.Vocabulary.Plus(*r.KL))
+			if closeness != objective.Closeness(*r.KL) {
+				closeness += ", counting the removed tokens"
+			}
+			s.Printf("kl      %s nats per token from %s: %s\n", ui.WithError(*r.KL, *r.KLErr), teacher, closeness)
 			if r.PerToken != nil {
 				s.Printf("        %s\n", ui.PerToken(*r.PerToken))
 			}

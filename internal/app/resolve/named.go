@@ -47,7 +47,7 @@ func checkNamed(named string, job jobs.Run) error {
 	paths := namedPaths(named, job)
 	if job.Deployable != jobs.DeployableGGUF || len(paths) == 0 {
 		return fault.BadSetting("out", "%s is the name of a GGUF file, but this job does not write one: "+
-			"add --size, or name a directory", named)
+			"add --size, or name a directory and then use paretopress export", named)
 	}
 	for _, path := range paths {
 		if durable.Covers(path, job.Model, job.Teacher) != "" {

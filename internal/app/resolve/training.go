@@ -9,6 +9,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/training"
 	"github.com/paretopress/paretopress/internal/app/catalog"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
 
@@ -74,5 +75,13 @@ func (rs *Resolver) buildTraining(ctx context.Context, r Request[jobs.Training])
 	if err != nil {
 		return job, err
 	}
-	return job, rs.fetchModels(ctx, &job.Model, &job.Teacher) // last: it may take long
+	if err := rs.fetchModels(ctx, &job.Model, &job.Teacher); err != nil { // late: it may take long
+		return job, err
+	}
+	if ck, err := rs.OpenAny(ctx, job.Model); err == nil && job.Config == "" && filecheck.Quantized(ck) {
+		rs.Say("warning the model is quantized, but merging a fine-tuning stores its trained matrices in 16 bits; " +
+			"to keep the size, use run --size --heal on the original model")
+	}
+	job.Teacher, err = rs.teacherFor(ctx, job.Model, job.Teacher)
+	return job, err
 }

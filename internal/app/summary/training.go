@@ -65,7 +65,7 @@ func (pr *Printer) PrintTraining(p resolve.TrainingPlan, b *launch.Backend) erro
 	case r.Regrown > 0:
 		pr.Printf(", merged: restoring pruned weights adds %s to the model\n", ui.Megabytes(r.Regrown))
 	default:
-		pr.Printf(", merged: the model's size is unchanged\n")
+		pr.Printf(", merged: it adds no parameters to the model\n")
 	}
 	if r.PEFT != "" {
 		pr.Printf("peft    %s\n", r.PEFT)
