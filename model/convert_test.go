@@ -230,7 +230,7 @@ func TestUnknownMembers(t *testing.T) {
 			t.Errorf("%s: %s", name, got)
 		}
 		c.Config["swiglu_limit"] = 7
-		want := "swiglu_limit in config.json asks for arithmetic"
+		want := "swiglu_limit in config.json may ask for arithmetic"
 		if slices.Contains(tolerant, familyOf(c.Config["model_type"].(string)).types[0]) {
 			want = "config.json has swiglu_limit, which"
 		}
