@@ -87,7 +87,7 @@ func TestForecastCountsTheBank(t *testing.T) {
 	if same.passes != 0 || same.gradients != 0 || len(same.rows) != 0 || same.bytes >= before.bytes {
 		t.Errorf("after the run: %+v", same)
 	}
-	other := left("size=30000")
+	other := left("size=28000") // It needs levels that the run has not built.
 	if other.passes != 0 || other.gradients != 0 || len(other.rows) == 0 || other.bytes >= before.bytes {
 		t.Errorf("for another size: %+v", other)
 	}
