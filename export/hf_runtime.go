@@ -14,8 +14,8 @@ import (
 // https://github.com/vllm-project/vllm/tree/main/vllm/model_executor/layers/quantization/compressed_tensors
 
 // FusedName returns a name that a module shares with those that the runtime fuses with it, whose
-// levels must then have the same scheme. If the runtime never fuses such a module, it is the module's
-// own name.
+// levels must then have the same scheme. If the runtime never fuses such a module, it is the
+// module's own name.
 func FusedName(runtime string, m model.Module) string {
 	switch {
 	case runtime != RuntimeVLLM || model.Kind(m.Name) == "inp_gate": // Gemma 4's per-layer gate has no up matrix.
@@ -37,9 +37,9 @@ func (e *hfExport) staysDense(m model.Module) bool {
 	return e.options.Runtime == RuntimeVLLM && slices.Contains([]model.Role{"alpha", "beta", "beta_alpha"}, m.Role)
 }
 
-// checkQuantizable returns an error if the runtime loads the model in no scheme at all. transformers
-// expands quantized experts to 16 bits, assumes one scheme for all of them, and fails on dense experts
-// beside quantized attention.
+// checkQuantizable returns an error if the runtime loads the model in no scheme at all.
+// transformers expands quantized experts to 16 bits, assumes one scheme for all of them, and fails
+// on dense experts beside quantized attention.
 func (e *hfExport) checkQuantizable() error {
 	switch {
 	case e.options.Runtime == RuntimeVLLM:
