@@ -164,7 +164,9 @@ func (a *attention) project(p *pass, r rowBlock, s *scratch) {
 		}
 	}
 	if !r.across {
-		b.kv.put(r, p.extent.kv, s.k, s.v)
+		for at, part := range r.windows() {
+			b.kv.put(part, p.extent.kv, s.k[at*kvWidth:], s.v[at*kvWidth:])
+		}
 		return
 	}
 	for i := range r.n {

@@ -51,6 +51,8 @@ type rowBlock struct {
 	first, n int  // positions first … first+n-1 of the window
 	row      int  // row of position first in the batch
 	across   bool // position first of the windows window … window+n-1
+	// joined lists the consecutive blocks that this one consists of: see [Model.joinBlocks].
+	joined []rowBlock
 }
 
 // position returns the position of row i of the block.
@@ -58,12 +60,25 @@ func (r rowBlock) position(i int) int {
 	if r.across {
 		return r.first
 	}
+	for _, part := range r.joined {
+		if at := r.row + i - part.row; at < part.n {
+			return part.first + at
+		}
+	}
 	return r.first + i
 }
 
 // windows returns the parts of the block that belong to one window, with their first rows in it.
 func (r rowBlock) windows() iter.Seq2[int, rowBlock] {
 	return func(yield func(int, rowBlock) bool) {
+		if r.joined != nil {
+			for _, part := range r.joined {
+				if !yield(part.row-r.row, part) {
+					break
+				}
+			}
+			return
+		}
 		if !r.across {
 			yield(0, r)
 			return
@@ -156,6 +171,25 @@ func (m *Model) layout(windows [][]int32, s span) *batch {
 	b.q = m.rows(&b.qs, b.rows, c.Heads*m.headStride(c.HeadDim))
 	b.kv.reset(m, c.HeadDim, b.windows)
 	return b
+}
+
+// joinBlocks joins the row blocks of short windows, which would otherwise each read all weights for
+// a few positions. It does nothing for models with a part that looks up the window of a row block.
+func (m *Model) joinBlocks(b *batch) {
+	if c := m.config; c.DeltaNet.Blocks != nil || c.PerLayerDim > 0 || m.rotaries[0].long != nil {
+		return
+	}
+	var blocks []rowBlock
+	most := m.blockSize(b.rows)
+	for _, r := range b.blocks {
+		if len(blocks) == 0 || blocks[len(blocks)-1].n+r.n > most {
+			blocks = append(blocks, rowBlock{row: r.row})
+		}
+		last := &blocks[len(blocks)-1]
+		last.n += r.n
+		last.joined = append(last.joined, r)
+	}
+	b.blocks = blocks
 }
 
 // blockSize returns the number of positions in the row blocks of so many positions.

@@ -48,6 +48,8 @@ type LossValue struct {
 	KL      float64 // T²·KL in nats; 0 without a teacher
 	// Windows has the sums of NLL and KL over the counted predictions of each window, not divided.
 	Windows []WindowScore
+	// Greedy says for each window whether greedy decoding would write all of its counted tokens.
+	Greedy []bool
 }
 
 // backward is the state of a call of Gradient. The next call reuses its memory.
@@ -81,6 +83,9 @@ type backward struct {
 	thin   thinProduct
 	inputs []*panels // inputs of a module, transposed, for each segment
 	sample sampleLayout
+
+	gated     pair    // the weights that Product.Importance was given
+	gatedGrad operand // gradient of their input
 
 	weights   [maxModules]pair // of the current branch
 	mlp       mlpBackward
@@ -135,6 +140,7 @@ func (m *Model) Gradient(ctx context.Context, windows [][]int32, c model.Variant
 		g.want = func(string) bool { return true }
 	}
 	g.b = m.layout(windows, span{0, len(windows)})
+	m.joinBlocks(g.b)
 	g.tokens, g.budget = max(g.tokens, g.b.rows), m.states.limit
 	m.dropStates()
 	if err := g.head.begin(g, loss); err != nil {

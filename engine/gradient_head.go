@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/kernel"
@@ -191,6 +192,7 @@ func (h *headBackward) run(down bool) (LossValue, error) {
 		return LossValue{}, err
 	}
 	v := LossValue{Counted: len(h.position), Windows: make([]WindowScore, len(g.b.windows))}
+	v.Greedy = slices.Repeat([]bool{true}, len(v.Windows))
 	window := 0
 	for k, at := range h.position {
 		for at >= g.b.start[window]+len(g.b.windows[window]) {
@@ -200,6 +202,7 @@ func (h *headBackward) run(down bool) (LossValue, error) {
 		if h.hasTeacher {
 			kl = float64(h.temperature*h.temperature) * (h.gap[k] + h.scaledLSE[k] - h.teacherLSE[k])
 		}
+		v.Greedy[window] = v.Greedy[window] && h.logit[k] >= h.sums[k].max
 		w.Tokens++
 		w.NLL += nll
 		w.KL += kl

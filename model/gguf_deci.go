@@ -36,7 +36,7 @@ func (c Config) FitsDeci() bool {
 // [GGUFDeci] because its own architecture has one width for all blocks, with attention and MLP in
 // each. Qwen2's also wants the queries as wide as the hidden state.
 func (c Config) NeedsDeci(arch string, was Config) bool {
-	return c.Absent != nil || c.Widths != nil || arch == "qwen2" && c.Heads < was.Heads
+	return c.Absent != nil || c.Widths != nil || arch == "qwen2" && (c.Heads < was.Heads || c.Heads*c.HeadDim != c.Hidden)
 }
 
 // GGUFArch returns the architecture with which llama.cpp loads the smaller model: the family's own,

@@ -44,7 +44,7 @@ func (c Config) WriteWidths(m *gguf.Metadata, arch string, was Config) {
 	for _, e := range before {
 		stale[e.Key] = e.Value
 	}
-	if c.Heads != was.Heads || c.KVHeads != was.KVHeads {
+	if c.Heads != was.Heads || c.KVHeads != was.KVHeads || c.Hidden != was.Hidden {
 		for _, key := range []string{"attention.head_count_kv", "attention.key_length", "attention.value_length", "rope.dimension_count"} {
 			stale[arch+"."+key] = nil
 		}
