@@ -39,6 +39,9 @@ func (r reader) knows(f fields) bool {
 	has := func(names []string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { _, ok := f[name]; return ok })
 	}
+	if r.task != nil && r.task.prompt != "" {
+		return has([]string{r.task.prompt})
+	}
 	return has(textFields) || has(messagesFields) || has(askFields) && (r.asking || has(answerFields))
 }
 
@@ -64,6 +67,9 @@ func (r reader) parseRecord(data []byte) (record Record, err error) {
 
 // record returns the entry that has some fields.
 func (r reader) record(f fields) (record Record, err error) {
+	if r.task != nil {
+		return r.example(f)
+	}
 	messages, ask, answer := f.first(messagesFields), f.first(askFields), f.first(answerFields)
 	if r.asking {
 		return r.prompt(f, messages, ask)

@@ -30,10 +30,30 @@ func ReadPrompts(name string) ([]Record, error) {
 // Each record has messages, and as its name the field name, or else its line or its number in a
 // list. Errors name the file and the entry.
 func Prompts(name string, text []byte) ([]Record, error) {
+	all, err := reader{Reading: Latest, asking: true}.conversations(name, text)
+	if err != nil {
+		return nil, err
+	}
+	places := strings.NewReplacer(":", "line ", ", element", "entry", ", object", "entry")
+	for i := range all {
+		r := &all[i]
+		for len(r.Messages) > 0 && r.Messages[len(r.Messages)-1].Role == RoleAssistant {
+			r.Messages = r.Messages[:len(r.Messages)-1]
+		}
+		if len(r.Messages) == 0 || strings.TrimSpace(r.Messages[len(r.Messages)-1].Content) == "" {
+			return nil, fmt.Errorf("%s: it has neither a prompt nor messages with a role and a content", r.Place)
+		}
+		r.Name = cmp.Or(r.Name, places.Replace(strings.TrimPrefix(r.Place, name)))
+	}
+	return all, nil
+}
+
+// conversations returns the entries of a file, or else its lines. A text becomes a user's message.
+func (r reader) conversations(name string, text []byte) ([]Record, error) {
 	if len(bytes.TrimSpace(text)) == 0 {
 		return nil, fmt.Errorf("%s: it has no prompt", name)
 	}
-	all, err := reader{Reading: Latest, asking: true}.records(name, text)
+	all, err := r.records(name, text)
 	if errors.As(err, &ErrProse{}) && !Latest.needsRecords(name) {
 		for i, line := range strings.Split(string(text), "\n") {
 			if line = strings.TrimSpace(line); line != "" {
@@ -43,19 +63,10 @@ func Prompts(name string, text []byte) ([]Record, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	places := strings.NewReplacer(":", "line ", ", element", "entry", ", object", "entry")
-	for i := range all {
-		r := &all[i]
-		if r.Messages == nil {
-			r.Messages, r.Text = []Message{{Role: RoleUser, Content: r.Text}}, ""
+	for i, record := range all {
+		if record.Messages == nil {
+			all[i].Messages, all[i].Text = []Message{{Role: RoleUser, Content: record.Text}}, ""
 		}
-		for len(r.Messages) > 0 && r.Messages[len(r.Messages)-1].Role == RoleAssistant {
-			r.Messages = r.Messages[:len(r.Messages)-1]
-		}
-		if len(r.Messages) == 0 || strings.TrimSpace(r.Messages[len(r.Messages)-1].Content) == "" {
-			return nil, fmt.Errorf("%s: it has neither a prompt nor messages with a role and a content", r.Place)
-		}
-		r.Name = cmp.Or(r.Name, places.Replace(strings.TrimPrefix(r.Place, name)))
 	}
 	return all, nil
 }

@@ -52,6 +52,8 @@ type reader struct {
 	Reading
 	asking bool // the entries are prompts, which need no answer
 	among  bool // the file is one of a folder or a pattern, where YAML and Markdown are mostly no data
+
+	task *taskFields // If it is set, prompts keep their answers.
 }
 
 // records returns the entries of a file, see [Records].

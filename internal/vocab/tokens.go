@@ -51,9 +51,9 @@ const (
 	// fixedTokens is the number of tokens that keep their ids, because file formats and runtimes
 	// have default ids among them.
 	fixedTokens = 16
-	// rowMultiple divides the size of a pruned vocabulary. The fast kernels of llama.cpp and vLLM
+	// RowMultiple divides the size of a pruned vocabulary. The fast kernels of llama.cpp and vLLM
 	// need whole tiles of rows.
-	rowMultiple = 64
+	RowMultiple = 64
 	// graniteRows is a size at which converters take a Llama model for Granite, and drop its BOS.
 	graniteRows = 49152
 )
@@ -66,29 +66,21 @@ const toolCall = `[{"type": "function", "id": null, "name": true, "arguments": {
 // single bytes, the words of chat templates, the ids in its settings, and all tokens that any of
 // these are merged from. It returns an error if the model cannot be pruned safely.
 func Complete(ck *model.Checkpoint, wanted func(id int) bool) (Kept, error) {
-	texts, err := Texts(ck)
+	s, err := NewSelection(ck)
 	if err != nil {
 		return nil, err
 	}
-	v, _ := ck.Vocabulary() // Texts has read both.
-	t, _ := ck.Tokenizer()
-	if v.Kind != tokenizer.BPE && !fallsBackToBytes(v, t) {
-		return nil, errors.New("its tokenizer has no byte fallback, so removed characters could not be encoded")
-	}
-	named, err := namedTokens(ck)
-	if err != nil {
-		return nil, err
-	}
-	s := selection{parts: partsOf(v), stays: make([]bool, len(texts))}
+	v, _ := ck.Vocabulary() // NewSelection has read it.
+	texts := s.Texts
 	templates := templateText(v)
 	for id, token := range v.Tokens {
 		switch {
-		case named[id] || id < fixedTokens:
-			s.add(id)
+		case s.named[id] || id < fixedTokens:
+			s.Add(id)
 		case isPadding(token):
 		case token.Type != tokenizer.TokenNormal, len(texts[id]) == 1, wanted(id),
 			markerName.MatchString(texts[id]), strings.Contains(templates, texts[id]):
-			s.add(id)
+			s.Add(id)
 		}
 	}
 	s.fillUp(v)
@@ -154,40 +146,64 @@ func partsOf(v *tokenizer.Vocabulary) [][]int {
 	return parts
 }
 
-// selection is a set of tokens that contains the parts of all its tokens.
-type selection struct {
+// Selection is a set of a model's tokens that contains all tokens that its members are merged from.
+type Selection struct {
+	Texts []string // the [Texts] of all tokens of the model
+
+	named map[int]bool
 	parts [][]int
 	stays []bool
 	kept  Kept
 }
 
-func (s *selection) add(id int) {
-	if s.stays[id] {
-		return
+// NewSelection returns an empty selection, or an error if the model cannot be pruned safely.
+func NewSelection(ck *model.Checkpoint) (*Selection, error) {
+	texts, err := Texts(ck)
+	if err != nil {
+		return nil, err
 	}
+	v, _ := ck.Vocabulary() // Texts has read both.
+	t, _ := ck.Tokenizer()
+	if v.Kind != tokenizer.BPE && !fallsBackToBytes(v, t) {
+		return nil, errors.New("its tokenizer has no byte fallback, so removed characters could not be encoded")
+	}
+	named, err := namedTokens(ck)
+	if err != nil {
+		return nil, err
+	}
+	return &Selection{Texts: texts, named: named, parts: partsOf(v), stays: make([]bool, len(texts))}, nil
+}
+
+// Add adds a token with its parts, and returns those of them that are new.
+func (s *Selection) Add(id int) []int {
+	if s.stays[id] {
+		return nil
+	}
+	before := len(s.kept)
 	s.stays[id] = true
 	s.kept = append(s.kept, id)
 	for _, part := range s.parts[id] {
-		s.add(part)
+		s.Add(part)
 	}
+	return s.kept[before:]
 }
 
 // fillUp adds the most frequent tokens until the size suits all runtimes. Padding would not do,
 // since a row of zeros takes probability from real tokens. If all real tokens stay, so does the
 // padding, and nothing is pruned.
-func (s *selection) fillUp(v *tokenizer.Vocabulary) {
+func (s *Selection) fillUp(v *tokenizer.Vocabulary) {
 	for id, token := range v.Tokens {
 		if s.stays[id] || isPadding(token) {
 			continue
 		}
-		if len(s.kept)%rowMultiple == 0 && len(s.kept) != graniteRows {
+		if len(s.kept)%RowMultiple == 0 && len(s.kept) != graniteRows {
 			return
 		}
 		if !slices.ContainsFunc(s.parts[id], func(part int) bool { return !s.stays[part] }) {
-			s.add(id)
+			s.Add(id)
 		}
 	}
 	for id := range v.Tokens {
-		s.add(id)
+		s.Add(id)
 	}
 }

@@ -101,7 +101,7 @@ func TestAnyCutEncodesAnyTextAndSplitsKeptTextAsBefore(t *testing.T) {
 			t.Run(fmt.Sprint(name, " ", seed), func(t *testing.T) {
 				rng, ck := rand.New(rand.NewPCG(seed, 1)), open(t, path)
 				kept := must(Complete(ck, func(int) bool { return rng.Uint64N(16) < seed }))
-				require.Zero(t, len(kept)%rowMultiple)
+				require.Zero(t, len(kept)%RowMultiple)
 				wide, narrow := must(ck.Tokenizer()), must(written(t, Cut{Model: ck, Kept: kept}).Tokenizer())
 				same, others := 0, 0
 				for range 500 {

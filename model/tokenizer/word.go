@@ -11,3 +11,15 @@ func (t *Tokenizer) EncodeWord(piece []byte) []int32 {
 	}
 	return t.bpe.encode(nil, word, new(merger))
 }
+
+// Spell returns the [Token.Text] of a normal token that decodes to the given bytes.
+func (v *Vocabulary) Spell(text string) string {
+	if v.Kind != BPE {
+		return strings.ReplaceAll(text, " ", spmSpace)
+	}
+	runes := make([]rune, len(text))
+	for i := range runes {
+		runes[i] = byteRune[text[i]]
+	}
+	return string(runes)
+}
