@@ -57,12 +57,15 @@ func newSwapper(training []sample) swapper {
 }
 
 // collect adds the copied values of a sample to its class. If the labels are numeric, they may be
-// computed from several numbers together, so numbers are left alone.
+// computed from several numbers together, so numbers are left alone. So is the name of a tool,
+// because the model chooses the tool by that name.
 func (w swapper) collect(c *class, s sample, numeric bool) {
 	c.size++
 	for _, v := range s.values {
 		text, slot := v.of(s.answer), w.slots[v.context]
-		if !slot.copies() || find(s.prompt, text) == nil || numeric && !strings.ContainsFunc(text, unicode.IsLetter) {
+		isOperand := numeric && !strings.ContainsFunc(text, unicode.IsLetter)
+		isTool := strings.HasSuffix(s.answer[:v.from], examples.CallStart+`{"name": "`)
+		if isOperand || isTool || !slot.copies() || find(s.prompt, text) == nil {
 			continue
 		}
 		c.values[v.context] = append(c.values[v.context], text)

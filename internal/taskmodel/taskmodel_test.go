@@ -157,7 +157,13 @@ func TestAugmentation(t *testing.T) {
 	for _, c := range []struct {
 		answer  string
 		changes bool
-	}{{jsonAnswer, true}, {"a=LABEL; name=NAME", true}, {"LABEL", true}, {`{"name": "NAME", "id": NUMBER}`, false}} {
+	}{
+		{jsonAnswer, true},
+		{"a=LABEL; name=NAME", true},
+		{"LABEL", true},
+		{`{"name": "NAME", "id": NUMBER}`, false},
+		{`<tool_call>{"name": "NAME", "arguments": {}}</tool_call>`, false},
+	} {
 		set := task("NAME", c.answer)
 		_, d := write(t, "builtin", set)
 		rng, changed := rand.New(rand.NewPCG(1, 2)), false
@@ -189,6 +195,14 @@ func TestSizeLimitsVocabulary(t *testing.T) {
 		if (b.Vocab <= smallVocabulary) != limited {
 			t.Errorf("size %d gives %d tokens; want at most %d: %v", size, b.Vocab, smallVocabulary, limited)
 		}
+	}
+}
+
+func TestDesignBeforeTheTeacherAnswers(t *testing.T) {
+	b, err := Design(open(t, "builtin"), task("the smith", ""), 0)
+	check(t, err)
+	if b.Tokens != 5 {
+		t.Errorf("got a mean length of %v, want 2 words and 3 special tokens", b.Tokens)
 	}
 }
 
