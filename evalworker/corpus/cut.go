@@ -94,6 +94,9 @@ func (s Source) windows(t *tokenizer.Tokenizer, c model.Config, template *ChatTe
 		return Windows{}, fault.Job("--seq-len %d is more than the model's %d positions", seqLen, c.MaxPositions)
 	}
 	cut := func(s Source, limit int) (Windows, error) {
+		if slices.ContainsFunc(s.Records, func(r Record) bool { return r.sequence != nil }) {
+			return cutSequences(s.Records, c.Vocab, seqLen, limit)
+		}
 		ids, err := s.encode(t.Encode, template, seqLen*limit)
 		if err != nil {
 			return Windows{}, err

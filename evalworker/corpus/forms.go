@@ -93,6 +93,8 @@ func (r reader) record(f fields) (record Record, err error) {
 		}
 	case r.knows(f):
 		return record, nil
+	case f["input_ids"] != nil && f["prompt_length"] != nil:
+		return f.sequence()
 	default:
 		err = errFields{found: slices.Sorted(maps.Keys(f))}
 	}

@@ -20,6 +20,8 @@ type Record struct {
 	Text     string
 	Messages []Message
 	Name     string // of a prompt, see [Prompts]
+
+	sequence *Sequence // If it is set, the record has neither a text nor messages.
 }
 
 // Records returns the entries of a file of JSON, which has one object a line, one after the other
@@ -33,6 +35,7 @@ type Record struct {
 //   - prompt and completion, instruction and output with an optional input (Alpaca), or instruction
 //     and response with an optional context (Dolly), after an optional history: a list of questions
 //     with their answers
+//   - input_ids and prompt_length, which only calibrate a model; see [Sequence]
 //
 // A field system or system_prompt begins the conversation, unless that has a system prompt of its
 // own. Entries without a text or an answer are empty texts.

@@ -99,6 +99,7 @@ func (o *Opened) Pins(s *search.Space) rundir.Prepared {
 		Model: key.Digest, Teacher: key.TeacherDigest, Text: o.Text.Digest, HeldOutText: o.HeldOut.Digest, SeqLen: o.Job.SeqLen, Numerics: o.Job.Numerics, Evaluator: cmp.Or(o.by, o.Slot.Computes()),
 		Calibration: o.Split.Calibration.Numbers, Search: o.Split.Search.Numbers, HeldOut: o.Split.HeldOut.Numbers, Reading: o.Text.Reading,
 		Space: s.Digest(), DenseBytes: level.DenseBytes * c.Parameters(), Vocab: c.Vocab,
+		Answers: o.Split.Calibration.Answers(),
 	}
 	for _, in := range o.Job.Inputs() {
 		if in.Kind == jobs.FileInput {

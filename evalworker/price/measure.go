@@ -2,6 +2,7 @@ package price
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -53,16 +54,25 @@ func Texts(h *host.Host, r *rundir.Run) (*bank.Bank, []Text, error) {
 	}
 	for part := range slices.Chunk(all.Spread(m.windows), m.batch) {
 		batch := all.Pick(part)
-		texts = append(texts, Text{batch, durable.Digest([]byte(m.version+" "+numerics), batch.Encode())[:16]})
+		about := m.version + " " + numerics
+		if batch.Counted != nil {
+			about += fmt.Sprint(batch.Answers())
+		}
+		texts = append(texts, Text{batch, durable.Digest([]byte(about), batch.Encode())[:16]})
 	}
 	b, err := h.Bank(r)
 	return b, texts, err
 }
 
-// predictionsOf returns the number of positions of some texts that have a next token.
+// predictionsOf returns the number of positions of some texts whose predictions count.
 func predictionsOf(r *rundir.Run, texts []Text) (n int) {
 	for _, text := range texts {
-		n += text.Len() * (r.Prepared.SeqLen - 1)
+		if text.Counted == nil {
+			n += text.Len() * (r.Prepared.SeqLen - 1)
+		}
+		for _, answer := range text.Answers() {
+			n += answer[1] - answer[0]
+		}
 	}
 	return n
 }
@@ -176,7 +186,7 @@ func (c *costMeasurer) measure(ctx context.Context, text Text) error {
 	}
 	c.progress.Note = "computing gradients"
 	c.report(c.progress)
-	loss := evaluator.Loss{Predictions: 1, Draw: 1 + uint64(text.Numbers[0])}
+	loss := evaluator.Loss{Predictions: 1, Counted: text.Counted, Draw: 1 + uint64(text.Numbers[0])}
 	want := func(module string) bool { return lacks[module] != nil }
 	_, err = c.slot.Gradient(ctx, text.Tokens, nil, loss, want, func(module string, g evaluator.Gradient) error {
 		c.progress.Note = module

@@ -131,6 +131,8 @@ func methodOf(r *rundir.Run) method {
 	case firstSamplesVersion:
 		return method{version: version, windows: firstSampleWindows, batch: costBatch, gradients: true, levels: sampledLevels, table: sampledTable}
 	default: // in two batches, for two workers
-		return method{version: version, windows: SampleWindows, batch: SampleWindows / 2, gradients: true, levels: sampledLevels, table: sampledTable}
+		// A window of token sequences has only one short answer, so many more windows are needed.
+		windows := max(SampleWindows, min(len(r.Prepared.Answers), sampleSequenceTokens/max(1, r.Prepared.SeqLen)))
+		return method{version: version, windows: windows, batch: (windows + 1) / 2, gradients: true, levels: sampledLevels, table: sampledTable}
 	}
 }

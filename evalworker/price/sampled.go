@@ -28,6 +28,10 @@ const (
 	firstSampleWindows = 8
 )
 
+// sampleSequenceTokens is the number of tokens whose gradients price the levels if the calibration
+// data consists of token sequences. It equals SampleWindows windows of the default length.
+const sampleSequenceTokens = 2048
+
 // SampleRows is the number of sampled rows of a matrix in a block. Only tests change it, since
 // their matrices have no more rows.
 var SampleRows = 64

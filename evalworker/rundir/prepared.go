@@ -39,6 +39,9 @@ type Prepared struct {
 	Target     string `json:"target,omitempty"` // target of the search, if it differs from the job's: see [space.Of]
 	DenseBytes int64  `json:"dense_bytes"`      // size of the model with 16 bits per weight
 	Vocab      int    `json:"vocab"`            // size of the vocabulary
+	// Answers has the range of each calibration window whose predictions count, if the calibration
+	// data consists of token sequences; see [corpus.Sequence].
+	Answers [][2]int `json:"answers,omitempty"`
 }
 
 // Digests returns the digest of each of [jobs.Run.Inputs], by its key.

@@ -37,6 +37,9 @@ func (r *Run) Windows(part string) (corpus.Windows, error) {
 	if err != nil {
 		return w, fault.Mark(fault.ErrDamaged, fmt.Errorf("%w: %s", err, name))
 	}
+	if part == PartCalibration {
+		w = w.WithAnswers(r.Prepared.Answers)
+	}
 	return w, nil
 }
 
