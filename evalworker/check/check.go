@@ -180,9 +180,7 @@ func (m *Original) Run(ctx context.Context, rt evaluator.Runtime, ck *model.Chec
 		return err
 	}
 	// The original is the measure, so it ends where its template does even if its metadata do not.
-	if closers := m.format.closers(); len(closers) > 0 && !slices.ContainsFunc(closers, func(id int32) bool { return slices.Contains(ends, id) }) {
-		ends = append(ends, closers[len(closers)-1])
-	}
+	ends = m.format.withCloser(ends)
 	limits := make([]int, len(m.prompts))
 	for i, tokens := range m.tokens {
 		limits[i] = m.room(tokens, m.limit)

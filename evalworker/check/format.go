@@ -123,6 +123,16 @@ func (f format) closers() (tokens []int32) {
 	return tokens
 }
 
+// withCloser adds the token that closes an answer in the chat template to a runtime's end tokens,
+// unless they have such a token.
+func (f format) withCloser(ends []int32) []int32 {
+	closers := f.closers()
+	if len(closers) == 0 || slices.ContainsFunc(closers, func(id int32) bool { return slices.Contains(ends, id) }) {
+		return ends
+	}
+	return append(ends, closers[len(closers)-1])
+}
+
 // thinks reports whether the model, which has a template, writes its reasoning before an answer.
 func (f format) thinks() bool {
 	source := f.template(false).source

@@ -28,6 +28,9 @@ type loaded struct {
 	length  int // tokens in its memory
 	cache   CacheArgs
 
+	prompts [][]int32 // the last prompt of each slot, if [Server.Answer] has made the context
+	room    int       // tokens that each slot holds
+
 	weights  map[string][]tensor // several where devices have copies, as of a head that is the embedding too
 	names    []string            // of the weights, in the order of their first use
 	products []product           // in the order of the graph
@@ -245,7 +248,7 @@ func (m *loaded) freeContext() {
 	if m.context != 0 {
 		c.FreeContext(m.context)
 	}
-	m.context, m.size = 0, 0
+	m.context, m.size, m.prompts = 0, 0, nil
 }
 
 func (m *loaded) free() {
