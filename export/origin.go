@@ -160,6 +160,9 @@ func (o Origin) tags(format string) []string {
 // FrontMatter returns the YAML head of a README for GGUF files of the model, as the hub reads it.
 func (o Origin) FrontMatter() []byte { return o.metadata("GGUF", false) }
 
+// TunedFrontMatter is like [Origin.FrontMatter] for a model that was fine-tuned.
+func (o Origin) TunedFrontMatter() []byte { return o.metadata("GGUF", true) }
+
 // metadata returns the head of a card, as the hub reads it. tuned says that fine-tuning has changed
 // the weights, which the hub lists apart from other forms of a model.
 func (o Origin) metadata(format string, tuned bool) []byte {
