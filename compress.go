@@ -123,7 +123,13 @@ func carryOut(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, done
 			end, err = onServer(ctx, rs, p, c, work)
 		}
 	default:
-		end, err = inProcess(ctx, rs, p, w)
+		err = inProcess(ctx, p.Folder, func() (err error) {
+			if err := p.NoteLimits(); err != nil {
+				return err
+			}
+			end, err = w.Run(ctx, p.Input(), rs.Watch)
+			return err
+		})
 	}
 	for _, note := range end.Checked.Notes {
 		rs.Say("%s", note)
@@ -131,17 +137,18 @@ func carryOut(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, done
 	return err
 }
 
-// inProcess carries a run out without a server. Its folder tells the command jobs how it has
-// ended.
-func inProcess(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan, w *evalworker.Workbench) (end payload.RunResult, err error) {
-	if err = errors.Join(p.NoteLimits(), catalog.MarkStopped(p.Folder, catalog.StateKilled)); err == nil { // if this process dies
-		end, err = w.Run(ctx, p.Input(), rs.Watch)
+// inProcess does the work of a job without a server. The job's directory tells the command jobs how
+// it has ended.
+func inProcess(ctx context.Context, folder string, work func() error) error {
+	err := catalog.MarkStopped(folder, catalog.StateKilled) // in case this process dies
+	if err == nil {
+		err = work()
 	}
 	switch {
 	case err == nil:
-		return end, catalog.MarkStopped(p.Folder, "")
+		return catalog.MarkStopped(folder, "")
 	case ctx.Err() != nil:
-		return end, errors.Join(ctx.Err(), catalog.MarkStopped(p.Folder, catalog.StateInterrupted))
+		return errors.Join(ctx.Err(), catalog.MarkStopped(folder, catalog.StateInterrupted))
 	}
-	return end, errors.Join(err, catalog.MarkFailed(p.Folder, err))
+	return errors.Join(err, catalog.MarkFailed(folder, err))
 }

@@ -4,7 +4,8 @@
 //
 // [Compress] does the work of the command "paretopress run". [Forecast] estimates its time and disk
 // space in advance, and [Remove] deletes a run afterwards. [Evaluate] measures the KL divergence
-// between two models, and [Check] compares their answers. None of them needs a Temporal server.
+// between two models, and [Check] compares their answers. [Specialize] trains the smallest model
+// that does one task. None of them needs a Temporal server.
 //
 // # The child process
 //

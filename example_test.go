@@ -35,6 +35,15 @@ func ExampleCompress_workflow() {
 	fmt.Println(len(res.Files), err)
 }
 
+func ExampleSpecialize() {
+	task := paretopress.Task{Model: "hf:HuggingFaceTB/SmolLM2-135M-Instruct", Examples: "requests.jsonl", Size: "10MB"}
+	res, err := paretopress.Specialize(context.Background(), task, paretopress.Options{Out: "small"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("%s answers %.1f %% of the test examples correctly\n", res.Selected.Path, 100*res.Selected.Accuracy)
+}
+
 func ExampleEvaluate() {
 	e := paretopress.Evaluation{Model: "small.gguf", Teacher: "model.gguf", Text: "general", Windows: 16}
 	score, err := paretopress.Evaluate(context.Background(), e, paretopress.Options{})

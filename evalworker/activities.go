@@ -66,6 +66,7 @@ func (a *Activities) Register(r worker.ActivityRegistry) {
 		workflows.ActivityShareTraining: a.ShareTraining, workflows.ActivityCollectTraining: a.CollectTraining,
 		workflows.ActivityHeal: a.Heal, workflows.ActivityScoreHealed: a.ScoreHealed, workflows.ActivityShareHealed: a.ShareHealed, workflows.ActivityMeasureHealed: a.MeasureHealed,
 		workflows.ActivityIntake: a.Intake, workflows.ActivityPrepareSubnets: a.PrepareSubnets, workflows.ActivityMakeModel: a.MakeModel,
+		workflows.ActivityRunPart: a.RunPart,
 	} {
 		r.RegisterActivityWithOptions(f, activity.RegisterOptions{Name: name})
 	}
@@ -275,7 +276,14 @@ func (a *Activities) MeasureHealed(ctx context.Context, in payload.ScoreHealedIn
 
 // PrepareSubnets is [Workbench.PrepareSubnets].
 func (a *Activities) PrepareSubnets(ctx context.Context, in payload.PrepareSubnetsInput) (payload.PrepareSubnetsResult, error) {
-	return withHeartbeat(ctx, a, in, a.bench.PrepareSubnets)
+	return withHeartbeat(ctx, a, in, func(ctx context.Context, in payload.PrepareSubnetsInput, _ Reporter) (payload.PrepareSubnetsResult, error) {
+		return a.bench.prepareSubnets(ctx, in, a.sender(ctx))
+	})
+}
+
+// RunPart is [Workbench.RunPart].
+func (a *Activities) RunPart(ctx context.Context, in payload.SubnetsPart) (struct{}, error) {
+	return withHeartbeat(ctx, a, in, a.bench.RunPart)
 }
 
 // MakeModel is [Workbench.MakeModel].

@@ -8,11 +8,14 @@ import (
 	"reflect"
 	"time"
 
+	"go.temporal.io/sdk/workflow"
+
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/flow"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/taskjob"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -51,10 +54,7 @@ const lastWriteLimit = 20 * time.Second
 // If ctx is canceled, Run takes up to 20 seconds more to write the best models that it has found.
 func (w *Workbench) Run(ctx context.Context, in payload.RunInput, report func(activity string, p payload.Progress)) (payload.RunResult, error) {
 	l := &local{bench: w, folder: in.Folder, report: report}
-	res, err := l.run(ctx, in, func(ctx context.Context, activity string, in any) (any, error) {
-		out, err := l.do(ctx, activity, in)
-		return out, classify(err)
-	})
+	res, err := l.run(ctx, in, l.doClassified)
 	if ctx.Err() != nil && res.Report.Partial {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWriteLimit)
 		defer cancel()
@@ -64,6 +64,19 @@ func (w *Workbench) Run(ctx context.Context, in payload.RunInput, report func(ac
 	}
 	res.Checked.Notes = append(l.warnings, res.Checked.Notes...)
 	return res, err
+}
+
+// RunSubnets runs the workflow [workflows.Subnets] in this process, as [Workbench.Run] does for a
+// run. folder is the absolute path of the job's directory.
+func (w *Workbench) RunSubnets(ctx context.Context, folder string, report func(activity string, p payload.Progress)) error {
+	id, err := jobs.ReadID(folder)
+	if err != nil {
+		return err
+	}
+	l := &local{bench: w, folder: folder, report: report}
+	in := payload.SubnetsInput{Folder: folder, ID: id, Examples: taskjob.IsAt(folder)}
+	_, err = runFlow(ctx, l, workflows.Subnets, in, l.doClassified)
+	return err
 }
 
 // local does the activities of a run without Temporal.
@@ -81,8 +94,14 @@ func (l *local) run(ctx context.Context, in payload.RunInput, do func(context.Co
 	}
 	in.Folder = l.folder
 	in.Job, in.Attributes, in.Tuning = "", false, payload.Tuning{} // These need a server.
+	return runFlow(ctx, l, workflows.Compress, in, do)
+}
+
+// runFlow runs any workflow as [local.run] does.
+func runFlow[I, O any](ctx context.Context, l *local, f func(workflow.Context, I) (O, error), in I,
+	do func(context.Context, string, any) (any, error)) (O, error) {
 	host := flow.Host{Slots: l.bench.host.Options.Slots, Do: do, Warn: l.warn, Searched: l.reporter(payload.PhaseSearch)}
-	res, err = flow.Run(ctx, host, workflows.Compress, in)
+	res, err := flow.Run(ctx, host, f, in)
 	if workflows.Judged(err) {
 		err = cmp.Or(errors.Unwrap(err), err)
 	}
@@ -95,6 +114,12 @@ func (l *local) do(ctx context.Context, activity string, in any) (any, error) {
 	out := reflect.ValueOf(l.bench).MethodByName(activity).Call(args)
 	err, _ := out[1].Interface().(error)
 	return out[0].Interface(), err
+}
+
+// doClassified is like do, but marks the errors as a worker would.
+func (l *local) doClassified(ctx context.Context, activity string, in any) (any, error) {
+	out, err := l.do(ctx, activity, in)
+	return out, classify(err)
 }
 
 // doWithoutFiles is like do for a run that writes neither models nor interim reports, and does not

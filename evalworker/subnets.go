@@ -12,6 +12,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/inputs"
+	"github.com/paretopress/paretopress/evalworker/remote"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/evalworker/training"
 	"github.com/paretopress/paretopress/internal/durable"
@@ -48,11 +49,21 @@ func FinetuneInput(folder, id string, j jobs.Training) payload.FinetuneInput {
 // PrepareSubnets makes a folder for each run and each training of a search for subnetworks, unless
 // there is one, and returns the steps of the job with those that are done. It also writes the
 // builtin model's text, if the job has no other, since the models of the steps have none.
-func (w *Workbench) PrepareSubnets(_ context.Context, in payload.PrepareSubnetsInput, _ Reporter) (payload.PrepareSubnetsResult, error) {
+//
+// For a job with examples it publishes the results so far, and prepares only the next step.
+func (w *Workbench) PrepareSubnets(ctx context.Context, in payload.PrepareSubnetsInput, _ Reporter) (payload.PrepareSubnetsResult, error) {
+	return w.prepareSubnets(ctx, in, &remote.Link{})
+}
+
+// prepareSubnets also exchanges the parts of the next step through a link.
+func (w *Workbench) prepareSubnets(ctx context.Context, in payload.PrepareSubnetsInput, link *remote.Link) (payload.PrepareSubnetsResult, error) {
 	var out payload.PrepareSubnetsResult
 	job, err := jobs.ReadSubnets(in.Folder)
 	if err != nil {
 		return out, err
+	}
+	if job.HasExamples() {
+		return w.prepareTask(ctx, in, link)
 	}
 	if job.Text == "" && job.Model == jobs.Builtin {
 		if err := durable.Write(job.TextIn(in.Folder), score.BuiltinText()); err != nil {
@@ -158,6 +169,9 @@ func (w *Workbench) MakeModel(ctx context.Context, in payload.MakeModelInput, re
 	job, err := jobs.ReadSubnets(in.Folder)
 	if err != nil {
 		return out, err
+	}
+	if job.HasExamples() {
+		return payload.MakeModelResult{}, w.writeBase(ctx, in.Folder)
 	}
 	if found, err := exists(out.Path); found || err != nil {
 		return out, err

@@ -189,7 +189,7 @@ func GetStatus(ctx context.Context, c client.Client, id string) (payload.Status,
 	if n := s.Subnets; n != nil && n.Flow() != "" {
 		// The query fails before the child starts; nothing is pending then.
 		if q, err := GetStatus(ctx, c, n.Flow()); err == nil {
-			n.Current, s.Paused, s.Stopping, s.Pending = &q, q.Paused, q.Stopping, q.Pending
+			n.Current, s.Paused, s.Stopping, s.Pending = &q, s.Paused || q.Paused, s.Stopping || q.Stopping, q.Pending
 		}
 		return s, nil
 	}
@@ -281,19 +281,21 @@ func pendingOf(a *workflowpb.PendingActivityInfo) payload.Pending {
 
 // Update sends UpdatePause, UpdateResume, UpdateStop or UpdateExtend (with its argument) to a run
 // and returns the run's new Control. If the run rejects the update, the error says why. A search
-// for subnetworks passes it on to the run or the training that is its present step.
+// without examples passes it on to the run or the training that is its present step.
 func Update(ctx context.Context, c client.Client, id, update string, args ...any) (payload.Control, error) {
 	var out payload.Control
 	// If there is no such workflow, the update says so.
 	if d, err := c.DescribeWorkflowExecution(ctx, id, ""); err == nil && d.GetWorkflowExecutionInfo().GetType().GetName() == WorkflowSubnets {
 		s, err := query(ctx, c, id)
-		if err == nil && s.Subnets.Flow() == "" {
+		if err == nil && !s.Subnets.Examples && s.Subnets.Flow() == "" {
 			err = fmt.Errorf("phase %s has no search and no training to %s", s.Phase, update)
 		}
 		if err != nil {
 			return out, fmt.Errorf("workflows: %s %s: %w", update, id, err)
 		}
-		id = s.Subnets.Flow()
+		if !s.Subnets.Examples {
+			id = s.Subnets.Flow()
+		}
 	}
 	h, err := c.UpdateWorkflow(ctx, client.UpdateWorkflowOptions{
 		WorkflowID: id, UpdateName: update, Args: args, WaitForStage: client.WorkflowUpdateStageCompleted,

@@ -105,11 +105,12 @@ const (
 
 	ActivityPrepareSubnets = "PrepareSubnets"
 	ActivityMakeModel      = "MakeModel"
+	ActivityRunPart        = "RunPart"
 )
 
 // Queries and updates of [Compress]; [Search] answers the same queries, with its own state.
 // [Finetune] has no front and no budget to extend; when stopped, it finishes with the steps made so
-// far. [Subnets] has no front and no updates.
+// far. [Subnets] has no front, and takes updates only if its job has examples.
 const (
 	QueryStatus = "status" // → Status
 	QueryFront  = "front"  // → []FrontRow

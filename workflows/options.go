@@ -39,7 +39,7 @@ func activity(ctx workflow.Context, t payload.Tuning, name, summary string, atte
 func InPool(name string) bool {
 	switch name {
 	case ActivityBuildLevels, ActivityMeasureCosts, ActivityEvaluate, ActivityRefine, ActivityMeasureHealed,
-		ActivityPrepareFinetune, ActivityTrain, ActivityFinishFinetune:
+		ActivityPrepareFinetune, ActivityTrain, ActivityFinishFinetune, ActivityRunPart:
 		return true
 	}
 	return false
@@ -61,7 +61,7 @@ func queue(t payload.Tuning, name string) string {
 // needOf returns what a worker must have for an activity, or an empty string.
 func needOf(n payload.Needs, name string) string {
 	switch {
-	case name == ActivityEvaluate:
+	case name == ActivityEvaluate, name == ActivityRunPart:
 		return n.Command
 	case InPool(name):
 		return ""

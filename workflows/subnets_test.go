@@ -117,3 +117,15 @@ func TestSubnetsCancelled(t *testing.T) {
 	require.True(t, temporal.IsCanceledError(err), "%v", err)
 	require.NotContains(t, stepsOf(acts), allSteps[2])
 }
+
+func TestSubnetsWithExamplesFails(t *testing.T) {
+	broken := workflows.Permanent(workflows.ErrBadSpec, errors.New("the loss is NaN"))
+	for want, acts := range map[string]*flowtest.Activities{
+		"the loss is NaN": {Hook: failFirst(workflows.ActivityRunPart, 1, broken)},
+		"step quantize ended, but its result is missing": {Picks: true}, // It must not loop forever.
+	} {
+		e := newEnv(t, acts, 0, 0)
+		e.ExecuteWorkflow(workflows.WorkflowSubnets, payload.SubnetsInput{Folder: folder, ID: "examples", Examples: true})
+		require.ErrorContains(t, e.GetWorkflowError(), want)
+	}
+}

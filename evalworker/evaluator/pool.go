@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/paretopress/paretopress/internal/fault"
@@ -306,6 +307,28 @@ func (p *Pool) Release(s *Slot) {
 	p.idle = append(p.idle, s)
 	p.mu.Unlock()
 	p.free <- struct{}{}
+}
+
+// Unload frees the idle slots whose model references begin with prefix. It reports whether all such
+// models are closed now.
+func (p *Pool) Unload(prefix string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var kept []*Slot
+	for _, s := range p.idle {
+		if strings.HasPrefix(s.Key.Ref, prefix) {
+			p.unload(s)
+		} else {
+			kept = append(kept, s)
+		}
+	}
+	p.idle = kept
+	for ref := range p.checkpoints {
+		if strings.HasPrefix(ref, prefix) {
+			return false
+		}
+	}
+	return true
 }
 
 // Close frees all slots. None may be in use.

@@ -75,3 +75,21 @@ func (h *Host) EachBank(f func(*bank.Bank) error) (err error) {
 	}
 	return err
 }
+
+// Forget unloads the models and closes the banks below a directory, so that their files can be
+// removed. It does nothing while one of those models is in use.
+func (h *Host) Forget(dir string) (err error) {
+	prefix := dir + string(filepath.Separator)
+	if !h.Pool.Unload(prefix) {
+		return nil
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for open, b := range h.banks {
+		if strings.HasPrefix(open, prefix) {
+			err = errors.Join(err, b.Close())
+			delete(h.banks, open)
+		}
+	}
+	return err
+}

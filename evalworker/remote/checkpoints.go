@@ -19,7 +19,7 @@ import (
 
 // giveProgress puts what a training has made so far into the store, unless another worker has got
 // further.
-func (m *Config) giveProgress(ctx context.Context, shared, folder string) error {
+func (m *Config) giveProgress(ctx context.Context, shared, folder string, stateOf checkpointOrder) error {
 	prepared := filepath.Join(folder, training.PreparedFile)
 	if _, err := os.Stat(prepared); err == nil {
 		digest, err := m.upload(ctx, prepared)
@@ -41,7 +41,7 @@ func (m *Config) giveProgress(ctx context.Context, shared, folder string) error 
 	} else if err != nil {
 		return fmt.Errorf("evalworker: %w", err)
 	}
-	state, prefix := progressOf(still), trainingPrefix(shared)+checkpoints
+	state, prefix := stateOf(still), trainingPrefix(shared)+checkpoints
 	there, err := m.Store.List(ctx, prefix)
 	if err != nil || len(there) > 0 && slices.Max(there) >= state {
 		return err
@@ -67,6 +67,9 @@ func (m *Config) giveProgress(ctx context.Context, shared, folder string) error 
 // stillDir is a folder for a link to the checkpoint that is being sent.
 const stillDir = ".sent"
 
+// checkpointOrder names the checkpoint in a directory, so that a later one has a greater name.
+type checkpointOrder func(folder string) string
+
 // progressOf returns how far the checkpoint in a folder has got, as a string that is greater the
 // more steps and tokens it has.
 func progressOf(folder string) string {
@@ -91,7 +94,7 @@ func (m *Config) forget(ctx context.Context, name string) error {
 
 // takeProgress copies what others have made of a training into a folder, unless that has got
 // further.
-func (m *Config) takeProgress(ctx context.Context, shared, folder string) error {
+func (m *Config) takeProgress(ctx context.Context, shared, folder string, stateOf checkpointOrder) error {
 	digest, err := m.Store.Get(ctx, trainingPrefix(shared)+"prepared")
 	if err == nil {
 		err = m.fetch(ctx, string(digest), filepath.Join(folder, training.PreparedFile))
@@ -102,7 +105,7 @@ func (m *Config) takeProgress(ctx context.Context, shared, folder string) error 
 	for range 3 { // a newer checkpoint may take the place of this one while it is read
 		prefix := trainingPrefix(shared) + checkpoints
 		there, err := m.Store.List(ctx, prefix)
-		if err != nil || len(there) == 0 || slices.Max(there) <= progressOf(folder) {
+		if err != nil || len(there) == 0 || slices.Max(there) <= stateOf(folder) {
 			return err
 		}
 		name := prefix + slices.Max(there)
@@ -132,7 +135,7 @@ const (
 )
 
 // keepGiving gives the store a training's checkpoints until the returned function is called.
-func (m *Config) keepGiving(shared, folder string) (stop func()) {
+func (m *Config) keepGiving(shared, folder string, stateOf checkpointOrder) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
@@ -144,7 +147,7 @@ func (m *Config) keepGiving(shared, folder string) (stop func()) {
 			case <-time.After(wait):
 			}
 			began := time.Now()
-			_ = m.giveProgress(ctx, shared, folder) // at worst, another worker repeats some steps
+			_ = m.giveProgress(ctx, shared, folder, stateOf) // at worst, another worker repeats some steps
 			wait = max(giveEvery, giveShare*time.Since(began))
 		}
 	}()

@@ -108,7 +108,7 @@ func (l *Link) SendTraining(ctx context.Context, in payload.ShareTrainingInput, 
 	if out.Shared, err = l.config.Store.Add(ctx, durable.EncodeJSON(p)); err != nil {
 		return out, err
 	}
-	return out, l.config.giveProgress(ctx, out.Shared, in.Folder)
+	return out, l.config.giveProgress(ctx, out.Shared, in.Folder, progressOf)
 }
 
 // configOf returns a file of levels, see [level.ParseConfig], the same for the same levels: the
@@ -166,7 +166,7 @@ func (l *Link) visitTraining(ctx context.Context, folder, digest string) (string
 	}
 	touch(copied)
 	touch(filepath.Join(l.config.Cache, cachedModels, p.Model.Digest[:16]))
-	return copied, l.config.takeProgress(ctx, digest, copied)
+	return copied, l.config.takeProgress(ctx, digest, copied, progressOf)
 }
 
 // copyTraining writes the folder of a training with this machine's paths.
@@ -230,12 +230,12 @@ func Train[O any](ctx context.Context, l *Link, folder, shared string, do func(f
 	if shared == "" {
 		return do(copied)
 	}
-	stop := l.config.keepGiving(shared, copied)
+	stop := l.config.keepGiving(shared, copied, progressOf)
 	out, err = do(copied)
 	stop()
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastGift)
 	defer cancel()
-	return out, errors.Join(err, l.config.giveProgress(last, shared, copied))
+	return out, errors.Join(err, l.config.giveProgress(last, shared, copied, progressOf))
 }
 
 // SendResult puts all that a training has made into the store. The checkpoint of one that goes on
@@ -245,11 +245,26 @@ func (l *Link) SendResult(ctx context.Context, shared, folder string, interim bo
 	if err != nil {
 		return err
 	}
+	names = slices.DeleteFunc(names, func(name string) bool { return interim && name == training.CheckpointFile })
+	return l.sendMade(ctx, shared, folder, names)
+}
+
+// madeBy returns the SHA-256 of the files that [Link.sendMade] has sent, by name.
+func (l *Link) madeBy(ctx context.Context, shared string) (made map[string]string, err error) {
+	data, err := l.config.Store.Get(ctx, trainingPrefix(shared)+trainingDone)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(data, &made); err != nil {
+		return nil, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: result of training %.12s: %w", shared, err))
+	}
+	return made, nil
+}
+
+// sendMade puts the outputs of a training or a part into the store, and marks it as done.
+func (l *Link) sendMade(ctx context.Context, shared, folder string, names []string) (err error) {
 	made := map[string]string{}
 	for _, name := range names {
-		if interim && name == training.CheckpointFile {
-			continue
-		}
 		if made[name], err = l.config.upload(ctx, filepath.Join(folder, filepath.FromSlash(name))); err != nil {
 			return err
 		}
@@ -262,13 +277,9 @@ func (l *Link) CollectTraining(ctx context.Context, in payload.CollectTrainingIn
 	if l.config == nil {
 		return out, ErrWithoutStore
 	}
-	data, err := l.config.Store.Get(ctx, trainingPrefix(in.Shared)+trainingDone)
+	made, err := l.madeBy(ctx, in.Shared)
 	if err != nil {
 		return out, err
-	}
-	made := map[string]string{}
-	if err := json.Unmarshal(data, &made); err != nil {
-		return out, fault.Mark(fault.ErrDamaged, fmt.Errorf("evalworker: result of training %.12s: %w", in.Shared, err))
 	}
 	progress := payload.Progress{Total: int64(len(made)), Unit: "files", Note: "from the store"}
 	for name, digest := range made {
@@ -281,7 +292,8 @@ func (l *Link) CollectTraining(ctx context.Context, in payload.CollectTrainingIn
 			return out, err
 		}
 	}
-	if data, err = l.config.Store.Object(ctx, made[training.ResultFile]); err != nil {
+	data, err := l.config.Store.Object(ctx, made[training.ResultFile])
+	if err != nil {
 		return out, err
 	}
 	if err := json.Unmarshal(data, &out); err != nil {

@@ -15,6 +15,7 @@ const (
 	Run Kind = 1 << iota
 	Training
 	Subnets
+	Examples // the names that a job of kind Subnets adds if it has examples
 
 	anyJob = Run | Training | Subnets
 )
@@ -97,6 +98,17 @@ const (
 	StepQuantized = "quantized"   // a run over that model's quantization
 )
 
+// Names in the directory of a search with examples. It also has a [Report].
+const (
+	Plan           = "plan.json"             // the stages, which are decided once
+	Inputs         = "prepared"              // the job's copy of the examples, and what all stages start from
+	Stages         = "stages"                // a directory for each stage
+	TeacherAnswers = "teacher-answers.jsonl" // the examples with the teacher's answers
+	Selected       = "selected.gguf"         // a copy of the selected file
+	Accuracy       = "accuracy.json"         // derived: the result
+	AccuracyPlot   = "accuracy.svg"          // derived: the result as a plot
+)
+
 // Trait is a property of a name.
 type Trait uint8
 
@@ -130,7 +142,7 @@ const (
 // removal that was interrupted can be repeated.
 var table = []entry{
 	{name: Front, in: Run, traits: Replaced},
-	{name: Report, in: Run, traits: Replaced},
+	{name: Report, in: Run | Examples, traits: Replaced},
 	{name: Evaluations, in: Run, traits: Replaced},
 	{name: Configs, in: Run, traits: Replaced, files: byDigest},
 	{name: Files, in: Run, traits: Replaced},
@@ -170,6 +182,15 @@ var table = []entry{
 	{name: Checkpoint, in: Training, traits: Replaced},
 	{name: Healed, in: Training},
 	{name: Compared + "[0-9]*.json", in: Training},
+
+	{name: Accuracy, in: Examples, traits: Replaced},
+	{name: AccuracyPlot, in: Examples, traits: Replaced},
+	{name: Selected, in: Examples, traits: Replaced | Product},
+	{name: Selected + ".md", in: Examples, traits: Replaced | Product},
+	{name: TeacherAnswers, in: Examples, traits: Replaced | Product},
+	{name: Stages, in: Examples, traits: Replaced, files: `checkpoint|(model|quantized)\.gguf|(result|scores)\.json`},
+	{name: Inputs, in: Examples, traits: Replaced, files: `base\.gguf|calibration\.jsonl|(examples|labelled|[0-9]+)\.json`},
+	{name: Plan, in: Examples, traits: Replaced},
 
 	{name: StepQuantized, in: Subnets, traits: Replaced, job: Run},
 	{name: StepSubnet, in: Subnets, traits: Replaced},

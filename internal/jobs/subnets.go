@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
@@ -22,7 +23,7 @@ type Subnets struct {
 	Model      string `json:"model" yaml:"model"`
 	Text       string `json:"text,omitempty" yaml:"text,omitempty"`
 	Task       string `json:"task,omitempty" yaml:"task,omitempty"`
-	SeqLen     int    `json:"seq-len" yaml:"seq-len"`
+	SeqLen     int    `json:"seq-len" yaml:"seq-len,omitempty"`
 	MaxWindows int    `json:"max-windows,omitempty" yaml:"max-windows,omitempty"`
 	Widths     []int  `json:"widths,omitempty,flow" yaml:"widths,omitempty,flow"`
 	Groups     []int  `json:"groups,omitempty,flow" yaml:"groups,omitempty,flow"`
@@ -35,14 +36,15 @@ type Subnets struct {
 	Population int    `json:"population,omitempty" yaml:"population,omitempty"`
 	// Smallest, Method and Steps apply to the [Training] of all subnetworks; the healing of one has
 	// the same method and steps.
-	Smallest float64 `json:"smallest" yaml:"smallest"`
-	Method   string  `json:"method" yaml:"method"`
-	Steps    int     `json:"steps" yaml:"steps"`
+	Smallest float64 `json:"smallest" yaml:"smallest,omitempty"`
+	Method   string  `json:"method" yaml:"method,omitempty"`
+	Steps    int     `json:"steps" yaml:"steps,omitempty"`
 	// Budget is the number of tokens that each search may evaluate candidates on.
-	Budget int64 `json:"budget" yaml:"budget"`
+	Budget int64 `json:"budget" yaml:"budget,omitempty"`
 	// Size is the maximum size, in 16 bits, of the subnetwork that is healed and quantized, such as
-	// 90MB. Its default depends on the model and is not set here.
-	Size string `json:"size" yaml:"size"`
+	// 90MB. Its default depends on the model and is not set here. With Examples, it is the size
+	// of the final file, and has no default.
+	Size string `json:"size" yaml:"size,omitempty"`
 	// NoHeal leaves out the healing of that subnetwork, NoQuantize the search over its
 	// quantization.
 	NoHeal     bool   `json:"no-heal,omitempty" yaml:"no-heal,omitempty"`
@@ -50,6 +52,28 @@ type Subnets struct {
 	Seed       uint64 `json:"seed" yaml:"seed"`
 	Numerics   string `json:"numerics" yaml:"numerics"`
 	Bank       string `json:"bank,omitempty" yaml:"bank,omitempty"`
+
+	// Examples is a file of prompts and answers, or "builtin". If it is set, the job looks for the
+	// smallest model that does this task. The fields below apply only then.
+	Examples string `json:"examples,omitempty" yaml:"examples,omitempty"`
+	// Test is a separate file of test examples.
+	Test string `json:"test,omitempty" yaml:"test,omitempty"`
+	// PromptField and AnswerField name the columns or JSON keys of both files.
+	PromptField string `json:"prompt-field,omitempty" yaml:"prompt-field,omitempty"`
+	AnswerField string `json:"answer-field,omitempty" yaml:"answer-field,omitempty"`
+	// Teacher is the model that answers the prompts that have no answer.
+	Teacher string `json:"teacher,omitempty" yaml:"teacher,omitempty"`
+	// Time is how long the job should take on the machine that starts it.
+	Time time.Duration `json:"time,omitempty" yaml:"time,omitempty"`
+	// Work is the amount of training in TFLOP. Unlike Time, it means the same on every machine.
+	Work float64 `json:"work,omitempty" yaml:"work,omitempty"`
+	// FitnessCommand scores the answers in place of exact match, and FitnessLimit is its timeout.
+	FitnessCommand string        `json:"fitness-command,omitempty" yaml:"fitness-command,omitempty"`
+	FitnessLimit   time.Duration `json:"fitness-limit,omitempty" yaml:"fitness-limit,omitempty"`
+	// These SHA-256 digests make a job with changed inputs a different job.
+	ModelDigest    string `json:"model-digest,omitempty" yaml:"model-digest,omitempty"`
+	TeacherDigest  string `json:"teacher-digest,omitempty" yaml:"teacher-digest,omitempty"`
+	ExamplesDigest string `json:"examples-digest,omitempty" yaml:"examples-digest,omitempty"`
 }
 
 // SubnetsStep is a step of a [Subnets] job: a run, a training or, if both are nil, a model that is
@@ -65,6 +89,11 @@ type SubnetsStep struct {
 // SetDefaults sets every zero field that has a default that does not depend on the model.
 func (j *Subnets) SetDefaults() {
 	set(&j.Model, Builtin)
+	set(&j.Numerics, NumericsExact)
+	set(&j.Name, strings.TrimSuffix(j.ModelName(), ".gguf")+"-nas")
+	if j.HasExamples() {
+		return
+	}
 	set(&j.SeqLen, 512)
 	set(&j.Smallest, 0.5)
 	set(&j.Method, "full")
@@ -74,8 +103,6 @@ func (j *Subnets) SetDefaults() {
 	}
 	set(&j.Steps, 70)
 	set(&j.Budget, 1<<19)
-	set(&j.Numerics, NumericsExact)
-	set(&j.Name, strings.TrimSuffix(j.ModelName(), ".gguf")+"-nas")
 }
 
 // ModelName returns a short name of the model, like [Run.ModelName].
@@ -90,8 +117,11 @@ func (j Subnets) TextIn(folder string) string {
 }
 
 // Plan returns the steps of the job in its folder, in their order, with the defaults of their jobs
-// set.
+// set. A job with examples has none of these steps: package taskjob plans it.
 func (j Subnets) Plan(folder string) []SubnetsStep {
+	if j.HasExamples() {
+		return nil
+	}
 	in := func(name string) string { return filepath.Join(folder, name) }
 	run := func(name, model, space string) *Run {
 		return &Run{Name: j.Name + "-" + name, Model: model, Text: j.TextIn(folder), Task: j.Task, SeqLen: j.SeqLen, MaxWindows: j.MaxWindows, Space: space, Budget: j.Budget, Seed: j.Seed, Numerics: j.Numerics, Bank: j.Bank}
@@ -157,6 +187,9 @@ func (j Run) DenseName() string {
 // Validate returns the first error in a job whose defaults are set, except errors that only the
 // trainer can find. It reads no files.
 func (j Subnets) Validate() error {
+	if j.HasExamples() {
+		return j.validateExamples()
+	}
 	if err := validateText(j.Model, j.SeqLen, j.MaxWindows); err != nil {
 		return err
 	}

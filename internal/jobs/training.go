@@ -190,7 +190,7 @@ func (j Training) Validate() error {
 		return fault.Setting("subnets", "subnetworks can only be trained from an uncompressed model; leave out --config")
 	case j.Subnets != "" && j.HasInstructions():
 		return fault.Setting("text", "subnetworks are trained on plain text, not on JSON lines such as prompts with answers; "+
-			"save the texts of %s as prose in a .txt file", filepath.Base(j.Text))
+			"save the texts of %s as prose in a .txt file, or give it to nas --examples", filepath.Base(j.Text))
 	case j.Subnets == "" && j.Smallest != 0:
 		return fault.Setting("smallest", "this setting needs --subnets")
 	case j.Smallest != 0 && !(j.Smallest > 0 && j.Smallest < 1):

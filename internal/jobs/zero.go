@@ -1,8 +1,6 @@
 package jobs
 
-import (
-	"github.com/paretopress/paretopress/internal/fault"
-)
+import "github.com/paretopress/paretopress/internal/fault"
 
 // wants has the numbers that a key can have, for each key whose zero field means its default.
 var wants = map[string]string{
@@ -35,6 +33,7 @@ var wants = map[string]string{
 	"steps":                        "at least 1",
 	"temperature":                  "more than 0 and at most 100",
 	"time":                         "more than 0, such as 2h",
+	"work":                         "more than 0 TFLOP",
 	"workers":                      "at least 1",
 }
 

@@ -82,6 +82,7 @@ func (a *Activities) Register(r worker.ActivityRegistry) {
 		workflows.ActivityShareHealed:     a.ShareHealed,
 		workflows.ActivityMeasureHealed:   a.MeasureHealed,
 		workflows.ActivityPrepareSubnets:  a.PrepareSubnets,
+		workflows.ActivityRunPart:         a.runPart,
 		workflows.ActivityMakeModel:       a.MakeModel,
 	} {
 		r.RegisterActivityWithOptions(f, activity.RegisterOptions{Name: name})

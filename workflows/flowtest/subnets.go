@@ -10,9 +10,12 @@ import (
 )
 
 // PrepareSubnets returns four steps: a model, a run, a training and another model. A step is done if
-// its last activity has succeeded.
+// its last activity has succeeded. A job with the ID "examples" has the steps of a job with examples.
 func (a *Activities) PrepareSubnets(ctx context.Context, in payload.PrepareSubnetsInput) (payload.PrepareSubnetsResult, error) {
 	err := a.enter(ctx, workflows.ActivityPrepareSubnets, in)
+	if in.ID == "examples" {
+		return a.stepsWithExamples(in), err
+	}
 	run, training := in.Folder+"/search", in.Folder+"/tune"
 	return payload.PrepareSubnetsResult{Steps: []payload.SubnetsStep{
 		{Name: "sorted", Does: "the model, sorted", Done: a.succeeded("MakeModel {Folder:%s Step:sorted}", in.Folder)},
@@ -32,4 +35,28 @@ func (a *Activities) succeeded(call, folder string) bool {
 // MakeModel pretends to write a model.
 func (a *Activities) MakeModel(ctx context.Context, in payload.MakeModelInput) (payload.MakeModelResult, error) {
 	return payload.MakeModelResult{Path: in.Folder + "/" + in.Step}, a.enter(ctx, workflows.ActivityMakeModel, in)
+}
+
+// stepsWithExamples returns a round of two parts, a quick run, and a round of one part.
+func (a *Activities) stepsWithExamples(in payload.PrepareSubnetsInput) (out payload.PrepareSubnetsResult) {
+	round := func(name string, parts ...string) payload.SubnetsStep {
+		var left []payload.SubnetsPart
+		for _, part := range parts {
+			if !a.succeeded("RunPart %s", part) {
+				left = append(left, payload.SubnetsPart{Folder: in.Folder, Name: part})
+			}
+		}
+		if out.Parts == nil {
+			out.Parts = left
+		}
+		return payload.SubnetsStep{Name: name, Done: left == nil, Parts: len(parts), PartsDone: len(parts) - len(left)}
+	}
+	run := &payload.RunInput{Folder: in.Folder + "/quantize", ID: in.ID + "/quantize", Model: "pretended", Quick: true}
+	quantize := payload.SubnetsStep{Name: "quantize", Run: run, Done: a.succeeded("WriteFiles {Folder:%s}", run.Folder)}
+	out.Steps = []payload.SubnetsStep{round("train", "deep", "wide"), quantize, round("score", "file")}
+	return out
+}
+
+func (a *Activities) runPart(ctx context.Context, in payload.SubnetsPart) (struct{}, error) {
+	return struct{}{}, a.enter(ctx, workflows.ActivityRunPart, in.Name)
 }

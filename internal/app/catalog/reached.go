@@ -13,6 +13,7 @@ import (
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/taskjob"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -51,6 +52,9 @@ func learnt(folder string, job jobs.Training) (tokens, all int64) {
 // StepLeft returns the name of the first step of a search for subnetworks that is not done, or ""
 // if all are.
 func StepLeft(folder string, job jobs.Subnets) (string, error) {
+	if job.HasExamples() {
+		return taskjob.StepLeft(folder)
+	}
 	for _, step := range job.Plan(folder) {
 		if done, err := evalworker.StepDone(step); err != nil || !done {
 			return step.Name, err

@@ -9,6 +9,7 @@ import (
 	"github.com/paretopress/paretopress/internal/app/start"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/taskjob"
 )
 
 // RemoveFiles removes what a job has written into its folder; its models only if all is set.
@@ -16,6 +17,11 @@ func (k Kind) RemoveFiles(folder string, all bool) error {
 	var keep []string
 	if !all {
 		keep = k.names.Names(jobdir.Product)
+	}
+	if taskjob.IsAt(folder) {
+		if err := taskjob.Remove(folder, all); err != nil {
+			return err
+		}
 	}
 	if k != Run {
 		return k.names.Remove(folder, keep...)

@@ -73,7 +73,7 @@ func ReadRow(id, folder string) (Row, error) {
 	}
 	row.Started = Changed(folder, jobdir.ID)
 	if row.Done() {
-		row.Ended = Changed(folder, jobdir.Front, jobdir.Result, filepath.Join(jobdir.StepQuantized, jobdir.Front), filepath.Join(jobdir.StepSearch, jobdir.Front))
+		row.Ended = Changed(folder, jobdir.Front, jobdir.Result, jobdir.Accuracy, filepath.Join(jobdir.StepQuantized, jobdir.Front), filepath.Join(jobdir.StepSearch, jobdir.Front))
 	}
 	return row, err
 }
@@ -146,6 +146,12 @@ func readSubnetsRow(row Row) (Row, error) {
 		return row, err
 	}
 	row.Model, row.Method = job.ModelName(), job.Method
+	if job.HasExamples() {
+		row.Method = "examples"
+		if job.Size != "" {
+			row.Target = "size=" + job.Size
+		}
+	}
 	for _, step := range job.Plan(row.Folder) {
 		if step.Run == nil {
 			continue

@@ -111,6 +111,10 @@ func (cat *Catalog) FindRun(run string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if job.HasExamples() {
+		return "", fault.Usage("%s is a search with examples, whose results are finished GGUF files; "+
+			"list them with: paretopress front %[1]s", run)
+	}
 	for _, step := range slices.Backward(job.Plan(folder)) {
 		if step.Run == nil {
 			continue

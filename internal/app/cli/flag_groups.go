@@ -87,11 +87,12 @@ var flagGroups = map[string][]flagGroup{
 		computeGroup, serverGroup, helpGroup,
 	},
 	"nas": {
-		{"Model and data", "model text task seq-len max-windows"},
-		{"Selected subnetwork", "size no-heal no-quantize"},
+		{"Model and search", "model size search seed"},
+		{"A model for one task", "examples test prompt-field answer-field teacher time work fitness-command fitness-limit"},
 		jobGroup,
-		{"Search", "widths groups search objectives speed-command population budget seed bank"},
-		{"Training", "method steps smallest"},
+		{"Data for a general model", "text task seq-len max-windows"},
+		{"Search for a general model", "widths groups objectives speed-command population budget bank"},
+		{"Training of a general model", "method steps smallest no-heal no-quantize"},
 		computeGroup, serverGroup, helpGroup,
 	},
 }

@@ -21,6 +21,9 @@ func (s *session) frontCommand() *cobra.Command {
 			if csv && s.JSON {
 				return fault.Usage("--csv and --json both print the front; give one of them")
 			}
+			if at, ok := s.findTask(args[0]); ok {
+				return s.taskFront(at, csv)
+			}
 			folder, err := s.catalog.FindRun(s.catalog.RunOf(args[0]))
 			if err != nil {
 				return err

@@ -102,7 +102,7 @@ func scaledDown(args []string, banks string) []string {
 		if slices.Contains(args, "--heal") {
 			more += " --heal-steps 2"
 		}
-	case args[0] == "nas":
+	case args[0] == "nas" && hasModel:
 		more = short + " --budget 2000 --steps 2"
 	case args[0] == "finetune", args[0] == "bench":
 		more = short

@@ -273,7 +273,7 @@ func (s *session) jobWatch(ctx context.Context, b *launch.Backend, id string) er
 		if err != nil {
 			return err
 		}
-		return s.printer.PrintSubnets(p, b, 0)
+		return s.printer.PrintSubnets(resolve.SubnetsPlan{Plan: p}, b, 0)
 	}
 	var p resolve.RunPlan
 	if p.Plan, err = resolve.PlanAt(id, st.Folder, jobs.ReadRun); err != nil {

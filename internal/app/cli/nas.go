@@ -19,28 +19,29 @@ func (s *session) nasCommand() *cobra.Command {
 	var sf startFlags
 	cmd := &cobra.Command{
 		Use:   "nas [MODEL]",
-		Short: "Search for smaller architectures by removing and narrowing layers",
-		Long: `Nas runs a neural architecture search. It trains a model so that its subnetworks perform well, and then
-searches for the best subnetwork at each size: which attention and MLP sub-blocks to keep, how wide each MLP
-is and, with --groups, how many KV heads each layer has. Finally it quantizes one subnetwork. Each step
-writes its output under --out:
+		Short: "Find the smallest model that does your task, or search for smaller architectures",
+		Long: `Nas runs a neural architecture search.
 
-  sorted       the model with its channels and KV heads sorted by importance (model sort)
-  first        an initial search, which also estimates the KL cost of removing each part (run --space width)
-  tune         joint training of good subnetworks of all sizes (finetune --subnets first)
-  tuned        the trained model (export --delta)
-  search       a search over the trained model's subnetworks (run --space width --teacher sorted);
-               the best subnetwork within --size is then trained further (--heal)
-  subnet.gguf  that subnetwork as a standalone model (export)
-  quantized    a search for its quantization types (run --deployable gguf --teacher sorted)
+With --examples, it finds the smallest model that does one task. It prunes the model while it trains it on
+your prompts and answers, quantizes several sizes, and measures their accuracy on held-out examples. The
+results are GGUF files for llama.cpp, and selected.gguf is a copy of the selected one.
 
-Use --resume to continue an interrupted job. The commands jobs pause, resume, stop and extend act on the
-current step. You can also put the flags in a YAML file and pass it with -f.`,
-		Example: `  paretopress nas --out subnets
-  paretopress nas --model model.gguf --text corpus.txt --steps 200 --size 180MB --out subnets
-  paretopress nas --model model.gguf --task arc.jsonl --objectives bytes,error --search linas
-  paretopress nas --resume --out subnets
-  paretopress export subnets/quantized best --out small.gguf`,
+Without --examples, it keeps the model general. It trains the model so that its subnetworks perform well on
+text, searches for the best subnetwork at each size, and quantizes one. Its steps write these outputs:
+
+  sorted       the model with its channels and KV heads sorted by importance
+  first        an initial search, which also estimates the KL cost of removing each part
+  tune, tuned  the joint training of good subnetworks of all sizes, and the trained model
+  search       a search over the trained model's subnetworks; the best within --size is trained further
+  subnet.gguf  that subnetwork as a standalone model
+  quantized    a search for its quantization types
+
+Use --resume to continue an interrupted job.`,
+		Example: `  paretopress nas --examples builtin --out small
+  paretopress nas --model hf:owner/name --examples requests.jsonl --size 10MB --out small
+  paretopress nas --model small.gguf --teacher large.gguf --examples prompts.txt --time 8h --out small
+  paretopress nas --model model.gguf --text corpus.txt --size 180MB --out subnets
+  paretopress nas --resume --out small`,
 		Args: modelArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r, err := requestOf[jobs.Subnets](s, cmd.Flags(), sf)
@@ -61,13 +62,17 @@ current step. You can also put the flags in a YAML file and pass it with -f.`,
 	s.storeFlag(f)
 	s.teamFlags(f)
 	sf.portFlags(f)
+	s.llamaFlag(f)
+	briefHelp(cmd, "model", "examples", "test", "prompt-field", "answer-field", "teacher", "time", "text", "size",
+		"out", "resume", "dry-run")
 	return cmd
 }
 
 // subnetsFlags adds the flags of nas's job. Their names equal the keys in nas.yaml.
 func subnetsFlags(f *pflag.FlagSet, j *jobs.Subnets) {
 	flagsOfRun(f, "model")
-	f.StringVar(&j.Text, "text", j.Text, "`files` with training and evaluation text, as for run --text (default: "+
+	examplesFlags(f, j)
+	f.StringVar(&j.Text, "text", j.Text, "without --examples: `files` with training and evaluation text (default: "+
 		"text that the model generates; the built-in model has its own text)")
 	f.StringVar(&j.Task, "task", j.Task, "`file` of multiple-choice questions to evaluate the final models of each "+
 		"search on; with --objectives bytes,error, half of the questions also guide the search")
@@ -80,19 +85,38 @@ func subnetsFlags(f *pflag.FlagSet, j *jobs.Subnets) {
 		"all attention and MLP parameters (default 0.5)")
 	fractions(f, "smallest")
 	f.StringVar(&j.Method, "method", j.Method, "fine-tuning method; see finetune --method (default full)")
-	f.StringVar(&j.Search, "search", j.Search, "method for searching the trained subnetworks: guided, or linas or "+
+	f.StringVar(&j.Search, "search", j.Search, "search method. With --examples: importance, or evolution, which "+
+		"also trains several shapes and keeps the best. Otherwise: guided, or linas or "+
 		"nsga2 as in LLaMA-NAS (default guided, or linas if --objectives includes error)")
 	flagsOfRun(f, "population")
 	f.IntVar(&j.Steps, "steps", j.Steps, "number of steps for training all subnetworks, and again for healing the "+
 		"selected one (default 70; 20 for the built-in model)")
 	tokensVar(f, &j.Budget, "budget", "number of tokens that each search may evaluate candidates on (default "+
 		"524288; 131072 for the built-in model)")
-	f.StringVar(&j.Size, "size", j.Size, "maximum 16-bit `size` of the subnetwork that is selected for further "+
-		"training and quantization, such as 180MB (default: 70% of the model's size)")
+	f.StringVar(&j.Size, "size", j.Size, "with --examples: maximum `size` of the final file, such as 10MB; if you omit it, "+
+		"the smallest file within two points of the best accuracy is selected. Otherwise: maximum 16-bit size of the "+
+		"selected subnetwork (default: 70% of the model's size)")
 	f.BoolVar(&j.NoHeal, "no-heal", j.NoHeal, "do not train the selected subnetwork further")
 	f.BoolVar(&j.NoQuantize, "no-quantize", j.NoQuantize, "do not quantize the selected subnetwork")
 	flagsOfRun(f, "seq-len", "max-windows", "seed", "numerics", "bank")
 	f.StringVar(&j.Name, "name", j.Name, "`name` of the job (default: derived from the model)")
+}
+
+// examplesFlags adds the flags that apply only to a job with examples.
+func examplesFlags(f *pflag.FlagSet, j *jobs.Subnets) {
+	f.StringVar(&j.Examples, "examples", "", "`file` with the prompts and answers of your task (JSONL, JSON or CSV), "+
+		"or builtin for a generated task")
+	f.StringVar(&j.Test, "test", "", "`file` with separate test examples (default: a part of --examples is held out)")
+	f.StringVar(&j.PromptField, "prompt-field", "", "`name` of the column or JSON key that holds the prompts")
+	f.StringVar(&j.AnswerField, "answer-field", "", "`name` of the column or JSON key that holds the answers")
+	f.StringVar(&j.Teacher, "teacher", "", "`model` that answers those prompts of --examples that have no answer")
+	durationVar(f, &j.Time, "time", "with --examples: plan the job to take about this long on this machine, such as 2h "+
+		"(default: depends on the model and the examples)")
+	f.Float64Var(&j.Work, "work", 0, "amount of training in `TFLOP`; unlike --time, it gives the same plan on every machine")
+	f.StringVar(&j.FitnessCommand, "fitness-command", "", "`command` that prints a score from 0 to 1 for each line of the "+
+		"file {answers}, such as './score.py {answers}', or a name that the workers define with --allow-command "+
+		"(default: exact match, with JSON compared as values)")
+	durationVar(f, &j.FitnessLimit, "fitness-limit", "timeout for --fitness-command (default: 10m)")
 }
 
 // nas starts or resumes a search for subnetworks and prints its results.
@@ -117,13 +141,23 @@ func (s *session) nas(ctx context.Context, r resolve.Request[jobs.Subnets], on l
 			return err
 		}
 	}
-	return s.launcher.Execute(ctx, launch.Order{Kind: catalog.Subnets, At: p.Location, Workers: 1, Resume: r.Resume, Ports: on}, launch.Steps{
-		Write: func() error { return p.Job.Write(p.Folder) },
+	if p.Task != nil {
+		s.printer.AnnounceTask(p.Task)
+	}
+	s.resolver.Commands = p.Job.Fitness().OwnCommand()
+	s.resolver.CloseModels() // The workers load their own.
+	err = s.launcher.Execute(ctx, launch.Order{Kind: catalog.Subnets, At: p.Location, Workers: 1, Resume: r.Resume, Ports: on}, launch.Steps{
+		Write: p.Write,
 		Start: func(b *launch.Backend, attributes bool, t payload.Tuning) error {
 			in := payload.SubnetsInput{Folder: p.Folder, ID: p.ID, Model: p.Job.ModelName(), Seed: p.Job.Seed, Attributes: attributes, Tuning: t}
+			in.Examples = p.Job.HasExamples()
 			_, err := workflows.StartSubnets(ctx, b.Client, in)
 			return err
 		},
 		Print: func(b *launch.Backend, took time.Duration) error { return s.printer.PrintSubnets(p, b, took) },
 	})
+	if err != nil && p.Task != nil {
+		s.printer.SayBestTaskFile(p.Folder)
+	}
+	return err
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -139,4 +140,32 @@ func TestNASDryRun(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(env["PARETOPRESS_DATA"], "runs")); err == nil {
 		t.Error("a dry run left something behind")
 	}
+}
+
+func TestNASExamplesRefusals(t *testing.T) {
+	env := dataEnv(t)
+	for args, want := range map[string]string{
+		"--time 1h":                                "--time: this setting needs --examples",
+		"--examples=":                              "--examples: the value is empty",
+		"--examples missing.csv":                   "missing.csv",
+		"--examples builtin --steps 3":             "--steps: this setting does not apply",
+		"--examples builtin --search linas":        "importance",
+		"--examples builtin --time 1h --work 3":    "give only one",
+		"--examples builtin --fitness-command ./s": "{answers}",
+		"--examples builtin --teacher builtin":     "nothing to do",
+		"--examples builtin --out small.gguf":      "give a directory",
+		"--examples builtin --time 1s":             "--time: 1s is too short",
+	} {
+		r := call(t, env, strings.Fields("nas --dry-run "+args)...)
+		require.Equal(t, 2, r.code, args)
+		require.Contains(t, r.err, want, args)
+		require.Equal(t, 1, strings.Count(r.err, "\n"), r.err)
+	}
+}
+
+func TestNASHelpIsShort(t *testing.T) {
+	help := call(t, dataEnv(t), "nas", "--help").out
+	flags := regexp.MustCompile(`--[a-z][a-z-]*`).FindAllString(help, -1)
+	slices.Sort(flags)
+	require.LessOrEqual(t, len(slices.Compact(flags)), 15, help)
 }

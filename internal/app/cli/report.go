@@ -19,20 +19,35 @@ import (
 // reportFiles are the files that report is to write. Empty names stand for none.
 type reportFiles struct{ html, plot, layers, png, svg, csv string }
 
+// reportWriters write the forms of a report.
+type reportWriters struct {
+	page, table  func(io.Writer) error
+	plot, layers func(w io.Writer, format string) error
+}
+
+func writersOf(runs []report.Run) reportWriters {
+	return reportWriters{
+		page:   func(w io.Writer) error { return report.WriteHTML(w, runs) },
+		table:  func(w io.Writer) error { return report.WriteCSV(w, runs) },
+		plot:   func(w io.Writer, format string) error { return report.WriteFront(w, format, runs) },
+		layers: func(w io.Writer, format string) error { return report.WriteMap(w, format, runs) },
+	}
+}
+
 // outputs returns the files with what writes them. --png and --svg give the format of a name
 // that has no extension of a picture.
-func (to reportFiles) outputs(runs []report.Run) []outFile {
-	figure := func(flag, name, format string, write func(io.Writer, string, []report.Run) error) outFile {
+func (to reportFiles) outputs(of reportWriters) []outFile {
+	figure := func(flag, name, format string, write func(io.Writer, string) error) outFile {
 		named, _ := report.FormatOf(name)
-		return outFile{flag, name, func(w io.Writer) error { return write(w, cmp.Or(named, format), runs) }}
+		return outFile{flag, name, func(w io.Writer) error { return write(w, cmp.Or(named, format)) }}
 	}
 	return []outFile{
-		{"--out", fileIn(to.html, "report.html"), func(w io.Writer) error { return report.WriteHTML(w, runs) }},
-		figure("--plot", to.plot, "", report.WriteFront),
-		figure("--map", to.layers, "", report.WriteMap),
-		figure("--png", fileIn(to.png, "front.png"), "png", report.WriteFront),
-		figure("--svg", fileIn(to.svg, "front.svg"), "svg", report.WriteFront),
-		{"--csv", fileIn(to.csv, "evaluations.csv"), func(w io.Writer) error { return report.WriteCSV(w, runs) }},
+		{"--out", fileIn(to.html, "report.html"), of.page},
+		figure("--plot", to.plot, "", of.plot),
+		figure("--map", to.layers, "", of.layers),
+		figure("--png", fileIn(to.png, "front.png"), "png", of.plot),
+		figure("--svg", fileIn(to.svg, "front.svg"), "svg", of.plot),
+		{"--csv", fileIn(to.csv, "evaluations.csv"), of.table},
 	}
 }
 
@@ -115,6 +130,9 @@ func (s *session) report(ctx context.Context, names []string, to reportFiles, po
 	if err := cmp.Or(checkFigure("plot", to.plot), checkFigure("map", to.layers)); err != nil {
 		return err
 	}
+	if at, ok := s.findTask(names[0]); ok && len(names) == 1 {
+		return s.taskReport(at, to, point)
+	}
 	if !slices.ContainsFunc(names, func(name string) bool { return !isModelFile(name) }) {
 		names[0] = s.catalog.RunOf(names[0])
 	}
@@ -158,7 +176,7 @@ func (s *session) report(ctx context.Context, names []string, to reportFiles, po
 			to.html = results.ReportPath(folder)
 		}
 	}
-	files, err := writeOutputs(to.outputs(runs)...)
+	files, err := writeOutputs(to.outputs(writersOf(runs))...)
 	if err != nil {
 		return err
 	}

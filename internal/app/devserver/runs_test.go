@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -286,6 +287,7 @@ func TestRuns(t *testing.T) {
 		{"refined", &flowtest.Activities{Picks: true, Files: 1}, refined},
 		{"healed", &flowtest.Activities{}, healed},
 		{"subnets", &flowtest.Activities{}, subnets},
+		{"examples", &flowtest.Activities{Picks: true, Files: 1}, withExamples},
 		{"submitted", &flowtest.Activities{}, submitted},
 		{"queued", &flowtest.Activities{}, queued},
 	} {
@@ -611,6 +613,29 @@ func subnets(r *rig, acts *flowtest.Activities) {
 	_, err = workflows.Update(r.ctx, r.client, "subnets", workflows.UpdatePause)
 	require.ErrorContains(r.t, err, "phase done has no search and no training to pause")
 	r.saveAll(map[string]string{"all": "subnets"})
+}
+
+// A search with examples takes updates itself. A pause frees its workers, and afterwards only the
+// interrupted part is repeated.
+func withExamples(r *rig, acts *flowtest.Activities) {
+	held, cancelled := new(atomic.Int32), new(atomic.Int32)
+	acts.Hook = func(ctx context.Context, name string, in any) error {
+		if name != workflows.ActivityRunPart || in != "wide" || held.Add(1) > 1 {
+			return nil
+		}
+		return untilCancelled(ctx, cancelled, payload.Progress{})
+	}
+	in := payload.SubnetsInput{Folder: "/runs/examples", ID: "examples", Model: "pretended", Examples: true, Tuning: input("").Tuning}
+	search, err := workflows.StartSubnets(r.ctx, r.client, in)
+	require.NoError(r.t, err)
+	r.await("one part done", func() bool { return held.Load() == 1 && r.status(in.ID).Subnets.Steps[0].PartsDone == 1 })
+	require.True(r.t, r.update(in.ID, workflows.UpdatePause).Paused)
+	r.await("worker freed", func() bool { return cancelled.Load() == 1 && len(r.status(in.ID).Pending) == 0 })
+	require.False(r.t, r.update(in.ID, workflows.UpdateResume).Paused)
+	require.NoError(r.t, search.Get(r.ctx, nil))
+	parts := slices.DeleteFunc(acts.Calls(), func(call string) bool { return !strings.HasPrefix(call, "RunPart") })
+	require.ElementsMatch(r.t, []string{"RunPart deep", "RunPart wide", "RunPart file"}, parts)
+	r.saveAll(map[string]string{"paused": in.ID})
 }
 
 // A run without a worker reports that it is waiting for one, until one starts.

@@ -85,7 +85,7 @@ func (ln *Launcher) allow(commands []string) (err error) {
 		if !ok || !jobs.CommandName.MatchString(name) || allowed[name] != "" {
 			return fmt.Errorf("%q, want NAME=COMMAND with a new name of letters, digits, - and _", text)
 		}
-		if err := jobs.CheckCommand(line); err != nil {
+		if err := jobs.CheckWorkerCommand(line); err != nil {
 			return err
 		}
 		if allowed[name], err = resolve.AbsoluteCommand(line); err != nil {

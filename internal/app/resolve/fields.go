@@ -3,7 +3,9 @@ package resolve
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -40,6 +42,9 @@ func indexesOf(t reflect.Type) map[string][]int {
 	indexes.Store(t, all)
 	return all
 }
+
+// Keys returns the settings of a kind of job, sorted.
+func Keys[J Job]() []string { return slices.Sorted(maps.Keys(indexesOf(reflect.TypeFor[J]()))) }
 
 // HasKey reports whether a kind of job has a setting.
 func HasKey[J Job](key string) bool {

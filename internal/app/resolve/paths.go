@@ -67,7 +67,10 @@ func AbsoluteCommand(line string) (string, error) {
 func absolutePaths(paths ...pathSetting) (err error) {
 	for _, p := range paths {
 		isModel := slices.Contains(jobs.InputKeys(jobs.ModelInput), p.Key)
-		if *p.Path == "" || isModel && (*p.Path == jobs.Builtin || hub.IsRef(hub.Find(*p.Path))) {
+		if *p.Path == "" || p.Key == "examples" && *p.Path == jobs.Builtin {
+			continue
+		}
+		if isModel && (*p.Path == jobs.Builtin || hub.IsRef(hub.Find(*p.Path))) {
 			continue
 		}
 		if _, err := os.Stat(*p.Path); isModel && errors.Is(err, fs.ErrNotExist) {
@@ -98,7 +101,7 @@ func absolutePaths(paths ...pathSetting) (err error) {
 // PathKeys are the names of all flags, and so keys of job files, whose values are paths.
 var PathKeys = append(jobs.InputKeys(jobs.ModelInput, jobs.TextInput, jobs.FileInput),
 	"data", "file", "out", "bank", "prompts", "device", "config", "delta", "subnets", "tensor-types", "importance-from", "llama", "store", "plot", "map", "png", "svg", "csv", "mmproj",
-	"vocabulary-from")
+	"vocabulary-from", "examples", "test")
 
 // listKeys are the path flags that can have several paths, with commas between them.
 var listKeys = append(jobs.InputKeys(jobs.TextInput), "vocabulary-from")

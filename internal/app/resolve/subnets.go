@@ -11,14 +11,29 @@ import (
 	"github.com/paretopress/paretopress/evalworker/training"
 	"github.com/paretopress/paretopress/internal/app/catalog"
 	"github.com/paretopress/paretopress/internal/app/ui"
+	"github.com/paretopress/paretopress/internal/examples"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/taskjob"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/space"
 )
 
 // SubnetsPlan is a search for subnetworks that is about to be started or resumed.
-type SubnetsPlan = Plan[jobs.Subnets]
+type SubnetsPlan struct {
+	Plan[jobs.Subnets]
+	Task *taskjob.Job // It is nil unless the job has examples.
+
+	examples *examples.Set // of a new job
+}
+
+// Write writes a new job into its directory.
+func (p SubnetsPlan) Write() error {
+	if p.Task != nil {
+		return p.Task.Create(p.examples)
+	}
+	return p.Job.Write(p.Folder)
+}
 
 var subnetsShape = shape[jobs.Subnets]{kind: catalog.Subnets, read: jobs.ReadSubnets, key: func(j jobs.Subnets) ([]byte, error) {
 	j.Bank = ""
@@ -30,23 +45,40 @@ func (rs *Resolver) PlanSubnets(ctx context.Context, r Request[jobs.Subnets]) (S
 	if err := rs.Catalog.CheckWritable(r.Where); err != nil {
 		return SubnetsPlan{}, err
 	}
-	if r.Resume && r.Out != "" {
-		return subnetsShape.begun(rs, r)
+	if r.Resume && r.Out != "" && !r.Job.HasExamples() {
+		begun, err := subnetsShape.begun(rs, r)
+		if err != nil {
+			return SubnetsPlan{}, err
+		}
+		return storedSubnets(begun)
 	}
-	job, err := rs.buildSubnets(ctx, r)
+	job, err := r.Checked(rs.Catalog.Home())
+	if err := cmp.Or(job.CheckKeys(r.given), err); err != nil {
+		return SubnetsPlan{}, err
+	}
+	job.SetNew(rs.FastByDefault())
+	if job.HasExamples() {
+		return rs.planTask(ctx, job, r.Where)
+	}
+	job, err = rs.buildSubnets(ctx, job)
 	if err != nil {
 		return SubnetsPlan{}, err
 	}
-	return subnetsShape.place(rs, job.Name, job, r.Where, job.Model)
+	placed, err := subnetsShape.place(rs, job.Name, job, r.Where, job.Model)
+	return SubnetsPlan{Plan: placed}, err
 }
 
-// buildSubnets builds the job of nas as BuildJob does for a run.
-func (rs *Resolver) buildSubnets(ctx context.Context, r Request[jobs.Subnets]) (jobs.Subnets, error) {
-	job, err := r.Checked(rs.Catalog.Home())
-	if err != nil {
-		return job, err
+// storedSubnets returns the plan of a job that has a directory.
+func storedSubnets(stored Plan[jobs.Subnets]) (p SubnetsPlan, err error) {
+	p.Plan = stored
+	if p.Job.HasExamples() {
+		p.Task, err = taskjob.Open(p.Folder)
 	}
-	job.SetNew(rs.FastByDefault())
+	return p, err
+}
+
+// buildSubnets completes a job without examples, as BuildJob does for a run.
+func (rs *Resolver) buildSubnets(ctx context.Context, job jobs.Subnets) (_ jobs.Subnets, err error) {
 	if job.Bank, err = rs.BankFolder(job.Bank); err != nil {
 		return job, err
 	}

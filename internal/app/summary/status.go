@@ -59,7 +59,7 @@ func (pr *Printer) PrintRow(row catalog.Row) error {
 	switch {
 	case row.State == catalog.StateQuick || row.Resume != "":
 		pr.Printf("more    %s\n", pr.Launcher.ResumeCommand(row.ID))
-	case row.Kind == catalog.Run.Command:
+	case row.Kind == catalog.Run.Command, row.Kind == catalog.Subnets.Command:
 		pr.Printf("front   paretopress front %s%s\n", row.ID, pr.Catalog.DataFlag())
 	}
 	return nil
@@ -140,12 +140,19 @@ func (pr *Printer) PrintStatus(b *launch.Backend, id string, st payload.Status) 
 			switch {
 			case step.Done:
 				state = "done"
+			case i == n.At && st.Phase == payload.PhaseDone:
+				state = "stopped"
+			case i == n.At && st.Paused:
+				state = "paused"
 			case i == n.At:
 				state = "running"
 			}
 			rows = append(rows, []string{step.Name, step.Does, state, step.Flow()})
 		}
 		ui.Table(pr.Stdout, []string{"STEP", "", "", "ID"}, rows)
+		for _, f := range n.Files {
+			pr.Printf("file    %s\n", f)
+		}
 		if n.Current != nil {
 			pr.Printf("\n")
 			pr.PrintStatus(b, n.Flow(), *n.Current)

@@ -66,6 +66,9 @@ func (pr *Printer) subnetsCosts(ctx context.Context, p resolve.SubnetsPlan) ([]s
 
 // DryRunSubnets prints the job of a search for subnetworks and what its steps take.
 func (pr *Printer) DryRunSubnets(ctx context.Context, p resolve.SubnetsPlan) error {
+	if p.Task != nil {
+		return pr.dryRunTask(p)
+	}
 	if err := pr.Resolver.CheckSubnets(ctx, p); err != nil {
 		return err
 	}
@@ -162,6 +165,9 @@ func (pr *Printer) printChosen(label string, m front.Model, first front.Front) {
 
 // PrintSubnets prints the results of a search for subnetworks and suggests commands. b may be nil.
 func (pr *Printer) PrintSubnets(p resolve.SubnetsPlan, b *launch.Backend, took time.Duration) error {
+	if p.Job.HasExamples() {
+		return pr.PrintTask(p.Location, b, took)
+	}
 	r := subnetsReport{Run: p.ID, Folder: p.Folder, Seconds: took.Seconds(), UI: pr.lastingURL(b, p.ID), Task: map[string]*front.TaskScore{}}
 	var first front.Front // whose dense model is the original
 	last, best := "", ""  // folder of the last search, and what to export from it

@@ -146,21 +146,51 @@ func (p *Progress) showTraining(st payload.Status, note string) {
 // under a heading. A step that began and ended between two statuses gets its heading too.
 func (p *Progress) showSubnets(st payload.Status, note string) {
 	n := st.Subnets
+	for _, f := range n.Files {
+		p.sayOnce([]string{"file    " + f.String()})
+	}
 	for ; p.steps < min(n.At+1, len(n.Steps)); p.steps++ {
 		if step := n.Steps[p.steps]; step.Begun || p.steps == n.At {
 			p.section(fmt.Sprintf("%d/%d %s: %s", p.steps+1, len(n.Steps), step.Name, step.Does))
 		}
 	}
-	if n.At >= len(n.Steps) {
+	if n.At >= len(n.Steps) || st.Phase == payload.PhaseDone {
 		return
 	}
 	step := n.Steps[n.At]
-	if n.Current != nil {
+	if n.Examples {
+		p.showTaskStep(st, note)
+	} else if n.Current != nil {
 		p.draw(*n.Current)
 	} else if step.Flow() == "" {
 		done, total, unit := pendingProgress(st.Pending)
 		p.Report("write", unit, done, total, note)
 	}
+}
+
+// taskStep labels the present step of a job with examples.
+const taskStep = "step"
+
+// showTaskStep displays the present step of a job with examples, and the time of the later ones.
+func (p *Progress) showTaskStep(st payload.Status, note string) {
+	n := st.Subnets
+	var later time.Duration
+	for _, step := range n.Steps[n.At+1:] {
+		later += step.Takes
+	}
+	if later > 0 {
+		note = JoinNotes("then about "+About(later)+" more", note)
+	}
+	step := n.Steps[n.At]
+	if step.Parts == 0 {
+		p.Report(taskStep, "", 0, 0, JoinNotes("takes about "+About(step.Takes), note))
+		return
+	}
+	done := int64(step.PartsDone) * courseTotal
+	for _, a := range st.Pending {
+		done += courseTotal * a.Progress.Done / max(1, a.Progress.Total)
+	}
+	p.Report(taskStep, "", min(done/int64(step.Parts), courseTotal), courseTotal, note)
 }
 
 // trainingPrepared summarises what was prepared for a training.
@@ -178,7 +208,7 @@ func trainingPrepared(t *payload.Training) string {
 // FinishAll ends every task.
 func (p *Progress) FinishAll() {
 	defer p.guard()
-	for _, label := range []string{toFile, searching, toEnd, checking, "train", "held-out", "write"} {
+	for _, label := range []string{toFile, searching, toEnd, checking, "train", "held-out", "write", taskStep} {
 		p.Finish(label, "")
 	}
 }
