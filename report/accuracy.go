@@ -29,7 +29,7 @@ func WriteAccuracy(w io.Writer, format, title, metric string, files []Accuracy) 
 	validation := &plotter.Scatter{GlyphStyle: draw.GlyphStyle{Color: grey, Radius: 3, Shape: draw.SquareGlyph{}}}
 	selected := &plotter.Scatter{GlyphStyle: draw.GlyphStyle{Color: palette[1], Radius: 5, Shape: draw.CircleGlyph{}}}
 	front := &plotter.Line{LineStyle: draw.LineStyle{Color: grey, Width: 1, Dashes: []vg.Length{4, 3}}}
-	f.name("test, 95 % interval", test)
+	f.name("test, 95 % CI", test)
 	f.name("validation", validation)
 	f.name("Pareto front", front)
 	for _, file := range files {

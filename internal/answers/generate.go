@@ -142,6 +142,7 @@ func (g *generator) extend(r request, to *reply, token int32) bool {
 const (
 	timedRequests = 15
 	timedRounds   = 3
+	timingLimit   = 2 * time.Second // No further round begins after this time.
 )
 
 // medianTime returns the median time from a prompt to the end of its answer, for one request at a
@@ -159,7 +160,8 @@ func (g *generator) medianTime(ctx context.Context, requests []request) (time.Du
 		return 0, nil
 	}
 	times := slices.Repeat([]time.Duration{math.MaxInt64}, len(timed))
-	for range timedRounds {
+	total := machine.Stopwatch()
+	for round := 0; round == 0 || round < timedRounds && total() < timingLimit; round++ {
 		for i, r := range timed {
 			var answer reply
 			more := func(_ int, token int32) bool { return g.extend(r, &answer, token) }

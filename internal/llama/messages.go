@@ -169,8 +169,9 @@ type PredictArgs struct {
 // AnswerArgs add tokens to several texts at once, as a server does for its clients. The reply is the
 // most probable next token of each.
 type AnswerArgs struct {
-	// Slots and Room, unless they are 0, forget all texts and make room for so many, of so many tokens
+	// Slots and Room, unless they are 0, end all texts and make room for so many, of so many tokens
 	// each. The first call needs them, and the first after another method has computed something.
+	// One call adds at most Room tokens.
 	Slots, Room int
 	Texts       []Addition
 }

@@ -81,7 +81,7 @@ func Run(model, calibration string, bytes int64) (jobs.Run, error) {
 		Model: model, Text: calibration, SeqLen: seqLen,
 		CalibrationTokens: int64(max(calibrationTokens, minWindows*seqLen)),
 		Deployable:        jobs.DeployableGGUF, Target: fmt.Sprintf("size=%d", bytes),
-		Types: slices.Clone(types), QuantMethod: jobs.QuantGPTQ,
+		Types: slices.Clone(types), QuantMethod: jobs.QuantCD,
 		Device: jobs.DeviceNone, Refine: jobs.RefineNone, Fold: jobs.FoldNone,
 	}
 	job.SetNew(false)

@@ -23,6 +23,9 @@ const (
 	slotTokens = 8192
 )
 
+// minRoom is the number of tokens that llama.cpp reserves for an answer in any case.
+const minRoom = 256
+
 // noiseBatch is the number of tokens that are computed together to measure the runtime's noise. Like
 // the single tokens of an answer, so few take other kernels than a prompt does.
 const noiseBatch = 16
@@ -128,12 +131,13 @@ func (r *fileRuntime) blocksOnCard(ck *model.Checkpoint) int {
 }
 
 func (r *fileRuntime) Answer(ctx context.Context, prompts [][]int32, room int, more func(int, int32) bool) error {
+	room = max(room, minRoom)
 	slots := max(1, min(maxSlots, slotTokens/room, len(prompts)))
 	step := func(a llama.AnswerArgs) (next []int32, err error) {
 		err = r.child.Call(ctx, llama.MethodAnswer, a, &next)
 		return next, err
 	}
-	if _, err := step(llama.AnswerArgs{Slots: slots, Room: max(room, slots)}); err != nil {
+	if _, err := step(llama.AnswerArgs{Slots: slots, Room: room}); err != nil {
 		return err
 	}
 	var texts []llama.Addition // that go on, ordered by slot: llama.cpp takes neighbours together
@@ -156,17 +160,24 @@ func (r *fileRuntime) Answer(ctx context.Context, prompts [][]int32, room int, m
 			}
 			continue
 		}
-		free := 0
-		for free < len(texts) && texts[free].Slot == free {
-			free++
+		var fresh []llama.Addition // Short prompts begin together, as far as one batch holds them.
+		for slot, left := 0, room; slot < slots && begun < len(prompts); slot++ {
+			if slices.ContainsFunc(texts, func(t llama.Addition) bool { return t.Slot == slot }) {
+				continue
+			}
+			left -= len(prompts[begun])
+			if left < 0 && fresh != nil {
+				break
+			}
+			fresh = append(fresh, llama.Addition{Slot: slot, Tokens: prompts[begun]})
+			of[slot] = begun
+			begun++
 		}
-		of[free] = begun
-		first, err := advance([]llama.Addition{{Slot: free, Tokens: prompts[begun]}})
-		if err != nil {
+		if fresh, err = advance(fresh); err != nil {
 			return err
 		}
-		texts = slices.Insert(texts, free, first...)
-		begun++
+		texts = append(texts, fresh...)
+		slices.SortFunc(texts, func(a, b llama.Addition) int { return a.Slot - b.Slot })
 	}
 	return nil
 }
