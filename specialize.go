@@ -75,6 +75,9 @@ func Specialize(ctx context.Context, task Task, o Options) (_ TaskResult, err er
 	if o.Client != nil {
 		return TaskResult{}, fault.Usage("a task runs only in this process; leave Options.Client nil")
 	}
+	if fitness := request.Job.Fitness(); fitness.FitnessCommand != "" && !fitness.BringsCommand() {
+		return TaskResult{}, fault.BadSetting("fitness-command", "only workers know commands by name; give a command line with {answers}")
+	}
 	rs, err := o.resolver(names)
 	if err != nil {
 		return TaskResult{}, err

@@ -3,6 +3,7 @@ package taskjob
 import (
 	"time"
 
+	"github.com/paretopress/paretopress/internal/examples"
 	"github.com/paretopress/paretopress/internal/shrink"
 	"github.com/paretopress/paretopress/model"
 )
@@ -20,8 +21,11 @@ func (p *Plan) duration(work float64) time.Duration {
 	return stepOverhead + time.Duration(work/p.Speed*float64(time.Second))
 }
 
-func (p *Plan) teacherWork(teacher model.Config) float64 {
-	return generateWork * float64(teacher.Parameters()) * float64(p.Unanswered) * p.Base.Tokens
+// teacherWork includes the system prompt and the tools, which only the teacher reads.
+func (p *Plan) teacherWork(teacher model.Config, set *examples.Set) float64 {
+	const bytesPerToken, templateAndAnswer = 4, 40 // The second is a guess, in tokens.
+	tokens := p.Base.Tokens + float64(templateAndAnswer+(len(set.System)+len(set.Tools))/bytesPerToken)
+	return generateWork * float64(teacher.Parameters()) * float64(p.Unanswered) * tokens
 }
 
 func (p *Plan) quantizeTime(s shrink.Stage) time.Duration {

@@ -37,7 +37,7 @@ type Plan struct {
 	Unanswered int `json:"unanswered,omitempty"`
 	Chunk      int `json:"chunk"`
 	// Provisional is set until the teacher has answered. The stages are then planned once more, for
-	// the same amount of work.
+	// the same amount of work if that is enough.
 	Provisional bool `json:"provisional,omitempty"`
 
 	// These fields only serve the estimates of time and space.
@@ -76,7 +76,7 @@ func New(dir string, settings jobs.Subnets, in Inputs) (*Job, error) {
 	p.describe(config, base.Summary, in.Examples)
 	if in.Teacher != nil {
 		p.Unanswered, p.Provisional = len(in.Examples.Unanswered()), true
-		p.TeacherWork = p.teacherWork(in.Teacher.Config())
+		p.TeacherWork = p.teacherWork(in.Teacher.Config(), in.Examples)
 	}
 	err = p.planStages(config)
 	if bad, ok := errors.AsType[*fault.SettingError](err); ok && bad.Key == "time" {

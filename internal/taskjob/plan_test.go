@@ -13,6 +13,7 @@ import (
 	"github.com/paretopress/paretopress/internal/examples"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/shrink"
+	"github.com/paretopress/paretopress/internal/taskmodel"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -49,4 +50,14 @@ func TestNeededModels(t *testing.T) {
 		require.NoError(t, j.writeJSON(inStage(c.done, resultFile), shrink.Result{Loss: c.loss}))
 		require.Equal(t, c.want, slices.Sorted(maps.Keys(j.neededModels())), "after stage %s", c.done)
 	}
+}
+
+func TestLongAnswersGetEnoughWork(t *testing.T) {
+	ck, err := model.OpenAny(jobs.Builtin)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, ck.Close()) })
+	j := &Job{Dir: t.TempDir(), Plan: Plan{Provisional: true, Goal: shrink.Goal{Work: TFLOP}}}
+	long := taskmodel.Summary{Vocab: 512, Examples: 1000, Tokens: 500}
+	require.NoError(t, j.completePlan(ck.Config(), long, &examples.Set{}))
+	require.Greater(t, j.Plan.Work(), TFLOP)
 }

@@ -111,6 +111,13 @@ func (j *Job) completePlan(c model.Config, base taskmodel.Summary, set *examples
 	p.Provisional = false
 	p.describe(c, base, set)
 	err := p.planStages(c)
+	// Long answers may need more work than was planned, and a late result is better than none.
+	for _, work := range workGrid() {
+		if err != nil && work*TFLOP > p.Goal.Work {
+			p.Goal.Work = work * TFLOP
+			err = p.planStages(c)
+		}
+	}
 	if err == nil {
 		err = durable.Free(j.Dir, nil, p.products()...)
 	}

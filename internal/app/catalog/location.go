@@ -204,6 +204,9 @@ func (at Where) unlike(a, b []byte) string {
 	for name := range was {
 		names = append(names, "--"+cmp.Or(at.Aliases[name], name))
 	}
+	if slices.Equal(names, []string{"--examples-digest"}) {
+		return " (the examples have changed)"
+	}
 	names = slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "-digest") })
 	if len(names) == 0 {
 		return ""

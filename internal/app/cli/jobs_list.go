@@ -98,7 +98,7 @@ func (s *session) jobsList(ctx context.Context, team string) error {
 		if r.Budget >= jobs.NoBudget {
 			tokens = ui.Count(r.Tokens)
 		}
-		if r.Elsewhere && r.Tokens == 0 && !r.Ended.IsZero() { // the server does not say
+		if r.Tokens == 0 && (r.Budget == 0 || r.Elsewhere && !r.Ended.IsZero()) { // They are not counted or not known.
 			tokens = ""
 		}
 		cells = append(cells, []string{r.ID, r.State, r.Phase, r.Model, space, target, tokens, ui.Clock(r.Started), ui.Clock(r.Ended),
