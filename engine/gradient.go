@@ -28,6 +28,9 @@ type Loss struct {
 	// for each token of each window. The first token of a window has no prediction, so its value is
 	// ignored. nil: all.
 	Counted [][]bool
+	// Targets, if not nil, replaces Counted. It has the token that each position of each window is to
+	// predict, or -1 if the position does not count. Not with a teacher.
+	Targets [][]int32
 	// Draw, if not 0, is the seed for drawing the next token of each prediction from the model's
 	// own distribution. The squares of the gradients then estimate the Fisher information, which is
 	// the Hessian of the KL divergence from the model. Not with a teacher.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -70,14 +71,21 @@ func (h *headBackward) begin(g *backward, loss Loss) error {
 	if loss.Counted != nil && len(loss.Counted) != len(windows) {
 		return fmt.Errorf("engine: %d windows, but %d that tell what counts", len(windows), len(loss.Counted))
 	}
+	if err := loss.checkTargets(windows, g.m.config.Vocab); err != nil {
+		return err
+	}
 	h.position, h.target = h.position[:0], h.target[:0]
 	var from []int // position of each prediction in its window
 	for i, w := range windows {
 		if loss.Counted != nil && len(loss.Counted[i]) != len(w) {
 			return fmt.Errorf("engine: window %d has %d tokens, but it is told of %d whether they count", i, len(w), len(loss.Counted[i]))
 		}
-		for p, id := range w[1:] {
-			if loss.Counted == nil || loss.Counted[i][p+1] {
+		targets := w[1:]
+		if loss.Targets != nil {
+			targets = loss.Targets[i]
+		}
+		for p, id := range targets {
+			if id >= 0 && (loss.Counted == nil || loss.Counted[i][p+1]) {
 				h.position, h.target, from = append(h.position, g.b.start[i]+p), append(h.target, id), append(from, p)
 			}
 		}
@@ -95,6 +103,20 @@ func (h *headBackward) begin(g *backward, loss Loss) error {
 		return nil
 	}
 	return h.copyTeacher(loss.Teacher, from)
+}
+
+func (l Loss) checkTargets(windows [][]int32, vocab int) error {
+	fit := func(targets, window []int32) bool {
+		return len(targets) == len(window) && int(slices.Max(targets)) < vocab
+	}
+	switch {
+	case l.Targets == nil:
+	case l.Counted != nil || l.Teacher != nil:
+		return errors.New("engine: a loss with Targets can have neither Counted nor a Teacher")
+	case !slices.EqualFunc(l.Targets, windows, fit):
+		return errors.New("engine: Targets needs a token of the vocabulary, or -1, for each position of each window")
+	}
+	return nil
 }
 
 // splitBlocks splits the predictions into row blocks.

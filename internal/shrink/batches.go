@@ -1,6 +1,9 @@
 package shrink
 
-import "math/rand/v2"
+import (
+	"math/rand/v2"
+	"slices"
+)
 
 // Data holds the examples of a task as tokens. A sequence consists of a prompt, the answer and the
 // end token, and prompt is the number of tokens in the prompt.
@@ -14,17 +17,15 @@ type Data interface {
 // batch is a list of sequences without padding. Only their answers count in the loss.
 type batch struct {
 	sequences [][]int32
-	counted   [][]bool
+	targets   [][]int32
 	tokens    int
 }
 
+// add appends a sequence. Its end token is only predicted, so the model does not have to read it.
 func (b *batch) add(tokens []int32, prompt int) {
-	counted := make([]bool, len(tokens))
-	for i := prompt; i < len(counted); i++ {
-		counted[i] = true
-	}
-	b.sequences, b.counted = append(b.sequences, tokens), append(b.counted, counted)
-	b.tokens += len(tokens)
+	targets := append(slices.Repeat([]int32{-1}, prompt-1), tokens[prompt:]...)
+	b.sequences, b.targets = append(b.sequences, tokens[:len(targets)]), append(b.targets, targets)
+	b.tokens += len(targets)
 }
 
 // stream is the endless sequence of training examples, shuffled anew for each epoch. An example

@@ -27,7 +27,7 @@ func (s Stage) work(from int64, tokens float64) float64 {
 
 // memory estimates the bytes for training a model with so many parameters.
 func (p *planner) memory(parameters int64, sparse bool) int64 {
-	const trained, index = 16, 4 // bytes of a value with its gradient and moments; of its position
+	const trained, index = 16, 4 // at most, for a value with its gradient and moments; for its position
 	c, bytes := p.config, trained*parameters
 	if sparse {
 		bytes = trained*int64(embeddingRows(c))*int64(c.Hidden) + (trained+index)*parameters/sparseShare

@@ -36,12 +36,16 @@ func newNetwork(source *model.Checkpoint, sparse bool, o Options) (*network, err
 		return nil, err
 	}
 	n := &network{source: source, options: o, config: c, parameters: map[string]*parameter{}}
+	modules := map[string]*model.Module{}
+	for _, m := range c.BranchModules() {
+		modules[model.WeightOf(m.Name)] = &m
+	}
 	for _, name := range trainedTensors(c) {
 		t, err := source.Tensor(name)
 		if err != nil {
 			return nil, err
 		}
-		n.parameters[name] = newParameter(t, sparse && t.Rows() > 1 && model.IsInBlock(name))
+		n.parameters[name] = newParameter(t, modules[name], sparse)
 	}
 	for _, s := range subBlocks(c) {
 		n.gates = append(n.gates, newGates(s.parts))

@@ -2,6 +2,7 @@ package shrink
 
 import (
 	"math"
+	"sync"
 
 	"github.com/paretopress/paretopress/internal/exact"
 )
@@ -16,9 +17,23 @@ type update struct {
 	clip float32 // multiplies the gradient
 }
 
-// update makes a step of Adam (Kingma and Ba, arXiv 1412.6980). The conversions keep the compiler
-// from fusing operations, which would give other bits on other CPUs.
+var orthogonalizers = sync.Pool{New: func() any { return new(orthogonalizer) }}
+
+// update changes the values by their gradient, which it may overwrite. Linear modules use Muon,
+// unless they are trained sparsely. All other tensors use Adam.
 func (p *parameter) update(u update) {
+	if p.square != nil {
+		p.adam(u)
+		return
+	}
+	o := orthogonalizers.Get().(*orthogonalizer)
+	defer orthogonalizers.Put(o)
+	p.muon(u, o)
+}
+
+// adam makes a step of Adam (Kingma and Ba, arXiv 1412.6980). The conversions keep the compiler
+// from fusing operations, which would give other bits on other CPUs.
+func (p *parameter) adam(u update) {
 	const tiny = 1e-15 // keeps the state of unused weights away from slow subnormal numbers
 	correction := math.Sqrt(1-power(squareDecay, float64(u.step))) / (1 - power(meanDecay, float64(u.step)))
 	rate, clip := float32(u.rate*correction)*p.scale, u.clip

@@ -19,6 +19,7 @@ type parameter struct {
 	name       string
 	rows, cols int
 	scale      float32 // multiplies the learning rate
+	writes     bool    // Its rows are the dimensions of the residual stream.
 
 	// In sparse fine-tuning the weights stay in the mapped file, and values holds changes to those at
 	// the ascending flat positions in index. Otherwise index is nil, and values holds all weights.
@@ -26,24 +27,32 @@ type parameter struct {
 	index  []int32
 	values []float32
 
-	// These have one number for each of the values.
+	// These have one number for each of the values. Only Adam needs square.
 	gradient, mean, square []float32
 }
 
-func newParameter(t model.Tensor, sparse bool) *parameter {
+// slowRate multiplies the learning rate of embeddings, norms and biases. Higher rates gave a lower
+// accuracy on a task that copies rare words.
+const slowRate = 0.3
+
+// newParameter prepares a tensor for training. module is nil unless it is a linear module's matrix.
+func newParameter(t model.Tensor, module *model.Module, sparse bool) *parameter {
 	p := &parameter{name: t.Name, rows: t.Rows(), cols: t.Cols(), scale: magnitude(t), stored: model.Slice{Tensor: t}}
-	if sparse {
-		rng := rand.New(rand.NewPCG(uint64(p.rows), uint64(p.cols)))
+	switch {
+	case module == nil:
+		p.values, p.square = model.Decode(p.stored).Data, make([]float32, p.rows*p.cols)
+		p.scale *= slowRate
+	case sparse:
+		rng := rand.New(rand.NewPCG(uint64(module.Block), uint64(p.rows)))
 		for at := 0; at < p.rows*p.cols; at += 1 + rng.IntN(2*sparseShare-1) {
 			p.index = append(p.index, int32(at))
 		}
-		p.values = make([]float32, len(p.index))
+		p.values, p.square = make([]float32, len(p.index)), make([]float32, len(p.index))
 		p.scale *= float32(math.Sqrt(sparseShare)) // A step then changes the matrix as much as a dense one.
-	} else {
-		p.values = model.Decode(p.stored).Data
+	default:
+		p.values, p.writes = model.Decode(p.stored).Data, module.Last() && module.Count == 1
 	}
-	n := len(p.values)
-	p.gradient, p.mean, p.square = make([]float32, n), make([]float32, n), make([]float32, n)
+	p.gradient, p.mean = make([]float32, len(p.values)), make([]float32, len(p.values))
 	return p
 }
 
@@ -85,7 +94,12 @@ func (p *parameter) setGradient(g *engine.Product) float64 {
 }
 
 // state lists the arrays that last from one step to the next.
-func (p *parameter) state() []*[]float32 { return []*[]float32{&p.values, &p.mean, &p.square} }
+func (p *parameter) state() []*[]float32 {
+	if p.square == nil {
+		return []*[]float32{&p.values, &p.mean}
+	}
+	return []*[]float32{&p.values, &p.mean, &p.square}
+}
 
 // keep removes all but some rows and columns, which are given in ascending order; nil means all.
 func (p *parameter) keep(rows, cols []int) {

@@ -35,7 +35,7 @@ const (
 	// By default, the work equals defaultEpochs at the wanted size, but at most defaultTokens.
 	defaultEpochs, defaultTokens = 16, 6e6
 	// batchTokens is the size of a step. In smaller ones, the optimizer takes much of the time.
-	batchTokens = 512
+	batchTokens = 640
 )
 
 // Plan returns rounds of stages. A stage depends only on stages of earlier rounds. c describes the
@@ -63,7 +63,7 @@ func Plan(c model.Config, g Goal) (rounds [][]Stage, err error) {
 		return nil, fault.BadSetting("time", "pruning this model needs at least %.1f times as much training: "+
 			"allow more time, or start from a smaller model", math.Ceil(10*shortest/g.Work)/10)
 	}
-	if g.Work > 10*shortest {
+	if g.Work > 40*shortest {
 		p.addDraft()
 	}
 	return p.schedule(g.Work - totalWork(p.schedule(0))), nil
@@ -98,24 +98,24 @@ func (p *planner) add(round ...outline) {
 func (p *planner) sketch(leastBytes int64) {
 	whole, wanted := parameters(p.config), p.shapeOf(p.wanted)
 	if 3*wanted.Parameters <= whole {
-		p.add(p.pruneTo(2*p.wanted, 0.25, 0.8))
+		p.add(p.pruneTo(2*p.wanted, 0.2, 0.8))
 	}
 	switch {
 	case wanted.Parameters == whole:
 	case p.Search == Evolution:
 		p.evolve(wanted)
 	default:
-		p.add(p.pruneTo(p.wanted, 0.2, 0.7))
+		p.add(p.pruneTo(p.wanted, 0.2, 0.6))
 	}
 	size := megabytes(p.wanted)
 	longer := Stage{Name: "train-" + label(size), Does: "training at " + size, Shape: wanted, Bytes: p.wanted}
-	p.add(outline{Stage: longer, share: 0.4})
+	p.add(outline{Stage: longer, share: 0.5})
 	halvings := 1
 	if p.Size == 0 {
 		halvings = 3
 	}
 	for i := 1; i <= halvings && p.wanted>>i >= leastBytes; i++ {
-		p.add(p.pruneTo(p.wanted>>i, 0.15/float64(i), 0.4))
+		p.add(p.pruneTo(p.wanted>>i, 0.1/float64(i), 0.4))
 	}
 }
 
@@ -200,7 +200,7 @@ func (p *planner) complete(o outline, parent Stage, further float64) Stage {
 // learningRate returns the rate for a model of a size. Smaller models have lost more of what they
 // knew, and gain from larger steps.
 func learningRate(parameters int64) float64 {
-	return min(0.003*math.Sqrt(defaultParameters/float64(parameters)), 0.02)
+	return min(0.0021*math.Sqrt(defaultParameters/float64(parameters)), 0.02)
 }
 
 func totalWork(rounds [][]Stage) (work float64) {

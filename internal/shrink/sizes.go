@@ -25,7 +25,7 @@ func (p *planner) shapeOf(bytes int64) Shape {
 	c := p.config
 	s := Shape{Parameters: min(int64(float64(bytes-p.bytesOf(0))*8/bitsPerWeight), parameters(c)), Hidden: c.Hidden}
 	if canNarrowHidden(c) && 2*s.Parameters < parameters(c) {
-		hidden := min(int(math.Sqrt(float64(s.Parameters)/32)), int(s.Parameters/3)/embeddingRows(c))
+		hidden := min(int(math.Sqrt(float64(s.Parameters)/72)), int(s.Parameters/3)/embeddingRows(c))
 		s.Hidden = min(max(hidden/bundle*bundle, leastHidden), c.Hidden)
 	}
 	return s

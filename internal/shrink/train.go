@@ -94,7 +94,7 @@ func (t *trainer) validate(ctx context.Context) (Result, error) {
 		for i := first; i < min(first+t.stage.Batch, count); i++ {
 			b.add(data.Validation(i))
 		}
-		loss := engine.Loss{Counted: b.counted, Predictions: count}
+		loss := engine.Loss{Targets: b.targets, Predictions: count}
 		value, err := t.engine.Gradient(ctx, b.sequences, nil, loss, func(string) bool { return false }, nil)
 		if err != nil {
 			return r, err

@@ -57,7 +57,7 @@ type gradients struct {
 func (t *trainer) step(ctx context.Context) error {
 	b := t.examples.batch(t.stage.Seen+t.Step*t.stage.Batch, t.stage.Batch)
 	g := gradients{importance: make([][]float32, len(t.gates))}
-	value, err := t.engine.Gradient(ctx, b.sequences, nil, engine.Loss{Counted: b.counted},
+	value, err := t.engine.Gradient(ctx, b.sequences, nil, engine.Loss{Targets: b.targets},
 		func(name string) bool { return t.parameter(name) != nil },
 		func(p *engine.Product) error { return t.collect(&g, p) })
 	if err != nil {
