@@ -46,3 +46,28 @@ func TestImportanceSumsSquaresOverWindows(t *testing.T) {
 		require.InEpsilonSlice(t, want[:], got[:], 1e-3, name)
 	}
 }
+
+func TestTargetsEqualCountedTokens(t *testing.T) {
+	ck, err := model.Open(model.Builtin)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, ck.Close()) }()
+	m, err := Load(ck, Options{})
+	require.NoError(t, err)
+	defer m.Close()
+	texts, err := m.Generate(t.Context(), []int32{300}, 4, func(_ int, _ []int32, logits []float32) int32 {
+		return int32(slices.Index(logits, slices.Max(logits)))
+	}, nil)
+	require.NoError(t, err)
+	text, none := texts[0], func(string) bool { return false }
+	want, err := m.Gradient(t.Context(), texts, nil, Loss{Counted: [][]bool{{false, false, true, true}}}, none, nil)
+	require.NoError(t, err)
+
+	loss := Loss{Targets: [][]int32{{-1, text[2], text[3]}, {-1, text[2], text[3] ^ 1}}}
+	got, err := m.Gradient(t.Context(), [][]int32{text[:3], text[:3]}, nil, loss, none, nil)
+	require.NoError(t, err)
+	require.Equal(t, want.Windows[0], got.Windows[0])
+	require.Equal(t, []bool{true, false}, got.Greedy)
+
+	_, err = m.Gradient(t.Context(), texts, nil, loss, none, nil)
+	require.ErrorContains(t, err, "Targets needs")
+}

@@ -69,6 +69,7 @@ func (t *taskFields) read(path string) ([]Record, error) {
 func (r reader) example(f fields) (Record, error) {
 	maps.Copy(r.task.seen, f)
 	messages, ask, answer := f.first(messagesFields), f.first(askFields), f.first(answerFields)
+	answer = cmp.Or(answer, f.first([]string{"answer"}))
 	if r.task.answer != "" {
 		answer = f.first([]string{r.task.answer})
 	}

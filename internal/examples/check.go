@@ -90,6 +90,22 @@ func vote(same []Example) (best Example, other string) {
 	return best, other
 }
 
+// checkSpelling warns of labels that differ only in case, which the model would have to guess.
+func (r *reader) checkSpelling(list []Example) {
+	if !Closed(list) {
+		return
+	}
+	spellings := map[string]string{}
+	for _, e := range list {
+		lower := strings.ToLower(e.Answer)
+		if other, seen := spellings[lower]; seen && other != e.Answer {
+			r.warn("%.60q and %.60q count as different answers; spell them alike if they mean the same", other, e.Answer)
+			return
+		}
+		spellings[lower] = e.Answer
+	}
+}
+
 // checkEnough checks that a task can be learned from the examples and measured on them.
 func (r *reader) checkEnough(list []Example) error {
 	n := len(promptHashes(list))

@@ -57,6 +57,7 @@ func TestForms(t *testing.T) {
 		prompt, answer     string
 	}{
 		{"pairs.jsonl", "", pair, Source{}, "q7", "a7"},
+		{"answers.csv", "prompt,answer\n", "q#,a#", Source{}, "q7", "a7"},
 		{"alpaca.jsonl", "", `{"instruction": "q", "input": "#", "output": "a#"}`, Source{}, "q\n\n7", "a7"},
 		{"list.yaml", "", "- prompt: q#\n  completion: a#", Source{}, "q7", "a7"},
 		{"text.csv", "text,category\n", `"q, #",a#`, Source{AnswerField: "category"}, "q, 7", "a7"},
@@ -105,6 +106,13 @@ func TestBadInput(t *testing.T) {
 		if (err != nil) != c.fails || !strings.Contains(fmt.Sprint(warnings, err), c.want) {
 			t.Errorf("got warnings %q and error %v, want %q (as an error: %v)", warnings, err, c.want, c.fails)
 		}
+	}
+}
+
+func TestLabelsThatDifferInCase(t *testing.T) {
+	_, warnings, err := Read(Source{Path: file(t, "x.csv", "prompt,answer\n"+lines(60, "p#,yes\nq#,YES"))})
+	if err != nil || !strings.Contains(strings.Join(warnings, "\n"), `"yes" and "YES"`) {
+		t.Errorf("got the warnings %q and the error %v", warnings, err)
 	}
 }
 

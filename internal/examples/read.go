@@ -50,6 +50,9 @@ func Read(s Source) (set *Set, warnings []string, err error) {
 }
 
 func (r *reader) set() (s *Set, err error) {
+	if r.PromptField != "" && strings.EqualFold(r.PromptField, r.AnswerField) {
+		return nil, fmt.Errorf("--prompt-field and --answer-field are both %q: name two different fields", r.PromptField)
+	}
 	s = &Set{}
 	if s.Training, err = r.file(r.Path); err != nil {
 		return nil, err
@@ -69,6 +72,7 @@ func (r *reader) set() (s *Set, err error) {
 	if err := r.checkEnough(s.Training); err != nil {
 		return nil, err
 	}
+	r.checkSpelling(s.Training)
 	s.split()
 	if len(s.Validation) == 0 || len(s.Test) == 0 {
 		return nil, fmt.Errorf("no example of %s can be held out: give at least 10 examples of each answer", r.Path)

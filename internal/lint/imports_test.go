@@ -91,7 +91,7 @@ var arrows = map[string][]string{
 	"evalworker/fitness":               {"internal/plaintext", "evalworker/rundir", "internal/command", "internal/fault", "objective", "search"},
 	"internal/answers":                 {"evalworker/check", "evalworker/corpus", "evalworker/evaluator", "evalworker/evaluator/llama", "evalworker/fitness", "internal/chat", "internal/examples", "internal/fault", "internal/llama", "internal/plaintext", "model", "model/tokenizer", "workflows/payload"},
 	"internal/taskquant":               {"evalworker/corpus", "internal/jobs"},
-	"internal/taskfront":               {"export", "internal/answers", "internal/chat", "internal/examples", "internal/jobs", "internal/ordered", "report"},
+	"internal/taskfront":               {"internal/chat", "export", "internal/answers", "internal/chat", "internal/examples", "internal/jobs", "internal/ordered", "report"},
 	"internal/fault":                   {},
 	"internal/durable":                 {"internal/fault", "internal/machine"},
 	"internal/safetensors":             {},

@@ -13,16 +13,17 @@ import (
 // trainingFLOPs is the number of operations for each parameter and token, forward and backward.
 const trainingFLOPs = 6
 
-// work estimates the operations of a stage that starts with so many parameters, on examples with a
-// mean number of tokens.
-func (s Stage) work(from int64, tokens float64) float64 {
+// effort estimates the parameters that a stage trains, summed over its first steps. The stage starts
+// with from parameters.
+func (s Stage) effort(steps int, from int64) float64 {
 	const scoring = 1.15 // A pruning step also measures importance.
-	sum := float64(int64(s.Steps-s.Pruning) * s.Shape.Parameters)
-	for step := range s.Pruning {
+	pruning, stride := min(steps, s.Pruning), 1+s.Pruning/1000
+	sum := float64(int64(steps-pruning) * s.Shape.Parameters)
+	for step := 0; step < pruning; step += stride {
 		faded := s.shapeAt(max(step-fadeSteps, warmSteps), Shape{Parameters: from, Hidden: 1})
-		sum += float64(scoring * float64(faded.Parameters))
+		sum += float64(scoring * float64(faded.Parameters) * float64(min(stride, pruning-step)))
 	}
-	return trainingFLOPs * sum * tokens * float64(s.Batch)
+	return sum
 }
 
 // memory estimates the bytes for training a model with so many parameters.

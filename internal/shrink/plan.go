@@ -34,13 +34,15 @@ const (
 	defaultParameters = 16e6
 	// By default, the work equals defaultEpochs at the wanted size, but at most defaultTokens.
 	defaultEpochs, defaultTokens = 16, 6e6
+	// mostDefaults limits the work to a multiple of defaultEpochs, however much time there is.
+	mostDefaults = 16
 	// batchTokens is the size of a step. In smaller ones, the optimizer takes much of the time.
 	batchTokens = 640
 )
 
 // Plan returns rounds of stages. A stage depends only on stages of earlier rounds. c describes the
 // original model or the base model. If the size cannot be reached, or the work is too little to
-// reach it, the error says so for the user.
+// reach it, the error says so for the user. Work beyond about 250 epochs stays unused.
 func Plan(c model.Config, g Goal) (rounds [][]Stage, err error) {
 	if c, err = withoutMTP(c); err != nil {
 		return nil, err
@@ -48,7 +50,8 @@ func Plan(c model.Config, g Goal) (rounds [][]Stage, err error) {
 	c.Vocab = cmp.Or(g.Vocab, c.Vocab)
 	p := planner{Goal: g, config: c, batch: min(max(int(batchTokens/g.Tokens), 4), 64)}
 	least := p.bytesOf(smallest(c))
-	if p.wanted = g.Size; g.Size == 0 {
+	p.wanted = min(g.Size, roundedUp(p.bytesOf(2*parameters(c)))) // That holds the uncut model in 8 bits.
+	if g.Size == 0 {
 		p.wanted = roundedUp(max(2*least, p.bytesOf(min(defaultParameters, parameters(c)/3))))
 	} else if g.Size < least {
 		return nil, fault.BadSetting("size", "the smallest file that can be made of this model for these examples has %s: "+
@@ -56,12 +59,14 @@ func Plan(c model.Config, g Goal) (rounds [][]Stage, err error) {
 	}
 	p.sketch(least)
 	shortest := totalWork(p.schedule(0))
+	tokens := defaultEpochs * float64(g.Examples) * g.Tokens
+	perToken := trainingFLOPs * float64(p.shapeOf(p.wanted).Parameters)
+	g.Work = min(g.Work, mostDefaults*max(shortest, perToken*tokens))
 	if g.Work == 0 {
-		tokens := min(defaultEpochs*float64(g.Examples)*g.Tokens, defaultTokens)
-		g.Work = max(2*shortest, trainingFLOPs*tokens*float64(p.shapeOf(p.wanted).Parameters))
+		g.Work = max(2*shortest, perToken*min(tokens, defaultTokens))
 	} else if g.Work < shortest {
-		return nil, fault.BadSetting("time", "pruning this model needs at least %.1f times as much training: "+
-			"allow more time, or start from a smaller model", math.Ceil(10*shortest/g.Work)/10)
+		return nil, fault.BadSetting("work", "pruning this model needs at least %g TFLOP: "+
+			"give that much, or start from a smaller model", float64(roundedUp(int64(shortest)+1))/1e12)
 	}
 	if g.Work > 40*shortest {
 		p.addDraft()
@@ -110,12 +115,12 @@ func (p *planner) sketch(leastBytes int64) {
 	size := megabytes(p.wanted)
 	longer := Stage{Name: "train-" + label(size), Does: "training at " + size, Shape: wanted, Bytes: p.wanted}
 	p.add(outline{Stage: longer, share: 0.5})
-	halvings := 1
+	halvings, largest := 1, min(p.wanted, roundedUp(p.bytesOf(whole)))
 	if p.Size == 0 {
 		halvings = 3
 	}
-	for i := 1; i <= halvings && p.wanted>>i >= leastBytes; i++ {
-		p.add(p.pruneTo(p.wanted>>i, 0.1/float64(i), 0.4))
+	for i := 1; i <= halvings && largest>>i >= leastBytes; i++ {
+		p.add(p.pruneTo(largest>>i, 0.1/float64(i), 0.4))
 	}
 }
 
@@ -185,7 +190,7 @@ func (p *planner) complete(o outline, parent Stage, further float64) Stage {
 			s.Steps, s.Pruning = leastPruning+warmSteps+more, leastPruning+int(o.pruning*float64(more))
 		}
 		s.Cooling = s.Steps - s.Pruning
-		s.Work = s.work(from, p.Tokens)
+		s.Work = trainingFLOPs * s.effort(s.Steps, from) * p.Tokens * float64(s.Batch)
 	}
 	const trial = 1000
 	withSteps(0)

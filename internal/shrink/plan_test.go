@@ -26,7 +26,7 @@ func TestPlanSpendsTheWorkAndReachesTheSize(t *testing.T) {
 	for name, g := range map[string]Goal{
 		"importance": {Size: 10e6, Work: 2e14, Search: Importance},
 		"evolution":  {Size: 10e6, Work: 2e14, Search: Evolution},
-		"long":       {Size: 10e6, Work: 1e16},
+		"long":       {Size: 10e6, Work: 3e15},
 		"uncut":      {Size: 100e6, Work: 2e14},
 		"tiny":       {Size: 1e6, Work: 2e14},
 	} {
@@ -53,7 +53,16 @@ func TestPlanRefusesWhatCannotBeReached(t *testing.T) {
 	_, err := Plan(smallLlama(t), goalWith(Goal{Size: 200e3}))
 	require.ErrorContains(t, err, "the smallest file")
 	_, err = Plan(smallLlama(t), goalWith(Goal{Size: 10e6, Work: 1e12}))
-	require.ErrorContains(t, err, "allow more time")
+	require.ErrorContains(t, err, "TFLOP")
+}
+
+func TestPlanLimitsHugeSizesAndWork(t *testing.T) {
+	rounds, err := Plan(smallLlama(t), goalWith(Goal{Size: 500e9, Work: 1e21}))
+	require.NoError(t, err)
+	for _, s := range slices.Concat(rounds...) {
+		require.Less(t, s.Bytes, int64(150e6))
+		require.Less(t, s.Steps*s.Batch, 256*10_000)
+	}
 }
 
 func TestPlanIsSparseOnlyWhileMemoryIsShort(t *testing.T) {

@@ -25,7 +25,7 @@ type Files struct {
 type Options struct {
 	Threads  int // 0: one for each CPU
 	Numerics engine.Numerics
-	Progress func(done, total int, note string) // is called with numbers of steps, unless it is nil
+	Progress func(done, total int, note string) // Unless it is nil, it is called after each step.
 }
 
 // Train runs a stage and writes its model in 16 bits. It resumes from the checkpoint if there is
@@ -71,9 +71,7 @@ func (t *trainer) run(ctx context.Context, checkpoint string) error {
 			return err
 		}
 		t.Seconds += elapsed().Seconds()
-		if report := t.options.Progress; report != nil {
-			report(t.Step, t.stage.Steps, fmt.Sprintf("loss %.3f, %s parameters", t.Loss, millions(parameters(t.config))))
-		}
+		t.report()
 		if began := time.Now(); began.After(due) {
 			if err := t.save(checkpoint); err != nil {
 				return err
@@ -82,6 +80,17 @@ func (t *trainer) run(ctx context.Context, checkpoint string) error {
 		}
 	}
 	return nil
+}
+
+// report weights the steps by their cost. Early steps take several times as long as late ones, so
+// their plain number would give a wrong estimate of the time left.
+func (t *trainer) report() {
+	if t.options.Progress == nil {
+		return
+	}
+	s, from := t.stage, t.start.Parameters
+	done := float64(s.Steps) * (s.effort(t.Step, from) / max(1, s.effort(s.Steps, from)))
+	t.options.Progress(int(done), s.Steps, fmt.Sprintf("loss %.3f, %s parameters", t.Loss, millions(parameters(t.config))))
 }
 
 // validate scores the model on the validation examples.

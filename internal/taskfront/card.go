@@ -27,6 +27,9 @@ func (r Result) Card(f File) []byte {
 		strings.Join(r.method(f), " "), percent(r.Baseline))
 	fmt.Fprintf(b, "\n## Usage\n\n%s\n\n", codeBlock(strings.Join(r.Sample.commands(f.Name), "\n")))
 	fmt.Fprintf(b, "This request is a training example. Its expected answer is:\n\n%s\n", codeBlock(r.Sample.Answer))
+	for _, note := range r.Sample.Notes {
+		fmt.Fprintf(b, "\n%s\n", note)
+	}
 	return b.Bytes()
 }
 

@@ -64,7 +64,7 @@ const tolerance = 0.02 + 1e-9
 // New returns the result for the files that are scored so far, in any order. Only sizes and
 // validation accuracy decide the Pareto front and the selection.
 func New(t Task, set *examples.Set, files []File, partial bool) Result {
-	t.Training, t.Baseline, t.Sample = len(set.Training), set.Baseline(), sampleOf(set.Training)
+	t.Training, t.Baseline, t.Sample = len(set.Training), set.Baseline(), sampleOf(set)
 	t.ModelLabelled = (&examples.Set{Test: set.Test}).ModelLabelled()
 	r := Result{Task: t, Partial: partial, Files: append([]File{}, files...)}
 	slices.SortFunc(r.Files, func(a, b File) int {

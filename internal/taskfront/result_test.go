@@ -96,3 +96,15 @@ func TestCard(t *testing.T) {
 		}
 	}
 }
+
+func TestSampleSendsSharedTools(t *testing.T) {
+	set := labeled(false)
+	set.Tools = `[{"type":"function"}]`
+	set.Training[0].Answer = examples.CallStart + "{}" + examples.CallEnd
+	card := string(New(Task{}, set, nil, true).Card(file(1, 0.9, 0.9)))
+	for _, want := range []string{"function", "tool_calls", "chat history"} {
+		if !strings.Contains(card, want) {
+			t.Errorf("the card lacks %q:\n%s", want, card)
+		}
+	}
+}

@@ -141,6 +141,7 @@ func (r Result) Summary(dir string) []string {
 	}
 	if r.Selected != "" {
 		section("Run the selected file:", r.Sample.commands(filepath.Join(dir, r.Selected))...)
+		lines = append(lines, r.Sample.Notes...)
 	}
 	section("The report has the plot and the wrong answers:", filepath.Join(dir, ReportFile))
 	return lines

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/paretopress/paretopress/internal/chat"
 	"github.com/paretopress/paretopress/internal/examples"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/ordered"
@@ -12,23 +13,40 @@ import (
 
 // Sample is the one training example that shows how to use a file.
 type Sample struct {
-	Request string `json:"request"` // the body of a request to llama-server's chat endpoint
-	Answer  string `json:"answer"`
+	Request string   `json:"request"` // the body of a request to llama-server's chat endpoint
+	Answer  string   `json:"answer"`
+	Notes   []string `json:"notes,omitempty"` // what an application has to know about its requests
 }
 
 // sampleOf returns the shortest of the first training examples.
-func sampleOf(training []examples.Example) Sample {
+func sampleOf(set *examples.Set) Sample {
 	var samples []Sample
-	for _, e := range training[:min(len(training), 8)] {
-		samples = append(samples, Sample{Request: requestBody(e), Answer: e.Answer})
+	for _, e := range set.Training[:min(len(set.Training), 8)] {
+		samples = append(samples, Sample{Request: requestBody(e, set.Tools), Answer: e.Answer})
 	}
 	if samples == nil {
 		return Sample{}
 	}
-	return slices.MinFunc(samples, func(a, b Sample) int { return cmp.Compare(len(a.Request), len(b.Request)) })
+	sample := slices.MinFunc(samples, func(a, b Sample) int { return cmp.Compare(len(a.Request), len(b.Request)) })
+	sample.Notes = usageNotes(set)
+	return sample
 }
 
-func requestBody(e examples.Example) string {
+func usageNotes(set *examples.Set) (notes []string) {
+	answer := func(m chat.Message) bool { return m.Role == "assistant" }
+	if !slices.ContainsFunc(set.Training, func(e examples.Example) bool { return slices.ContainsFunc(e.Messages, answer) }) {
+		notes = append(notes, "Send only the latest request, because the model was not trained on chat history.")
+	}
+	if set.System != "" {
+		notes = append(notes, "The model has learned the system prompt, so requests do not need it.")
+	}
+	if set.CallsTools() {
+		notes = append(notes, `llama-server returns "tool_calls" only if the request lists its "tools". Otherwise calls come as text.`)
+	}
+	return notes
+}
+
+func requestBody(e examples.Example, sharedTools string) string {
 	var body ordered.Object
 	var messages []ordered.Object
 	for _, m := range e.Messages {
@@ -36,8 +54,8 @@ func requestBody(e examples.Example) string {
 		message.Set("role", m.Role)
 		message.Set("content", m.Content)
 		messages = append(messages, message)
-		if m.Tools != "" {
-			body.Set("tools", json.RawMessage(m.Tools))
+		if tools := cmp.Or(m.Tools, sharedTools); tools != "" {
+			body.Set("tools", json.RawMessage(tools))
 		}
 	}
 	body.Set("messages", messages)

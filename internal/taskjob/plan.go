@@ -1,7 +1,6 @@
 package taskjob
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -78,11 +77,7 @@ func New(dir string, settings jobs.Subnets, in Inputs) (*Job, error) {
 		p.Unanswered, p.Provisional = len(in.Examples.Unanswered()), true
 		p.TeacherWork = p.teacherWork(in.Teacher.Config(), in.Examples)
 	}
-	err = p.planStages(config)
-	if bad, ok := errors.AsType[*fault.SettingError](err); ok && bad.Key == "time" {
-		return nil, fault.BadSetting("work", "%w", bad.Err) // The time has not been used yet.
-	}
-	if err != nil {
+	if err := p.planStages(config); err != nil {
 		return nil, err
 	}
 	if settings.Time > 0 {
@@ -159,6 +154,9 @@ func (p *Plan) products() (names []string) {
 	return names
 }
 
+// Saturated reports whether the stages leave work unused, because it would only repeat the examples.
+func (p *Plan) Saturated() bool { return p.Work() < 0.8*p.Goal.Work }
+
 // fitTime plans the most work on the grid that fits into the job's time together with all other steps.
 func (j *Job) fitTime(c model.Config) error {
 	p, limit := &j.Plan, j.Settings.Time
@@ -168,7 +166,7 @@ func (j *Job) fitTime(c model.Config) error {
 		if p.planStages(c) != nil { // The default work had a plan, so this is too little.
 			continue
 		}
-		if j.Takes() > limit {
+		if j.Takes() > limit || fitting != nil && p.Saturated() && fitting.Saturated() {
 			break
 		}
 		fitting = new(*p)

@@ -29,6 +29,9 @@ func taskOutlook(job *taskjob.Job) []string {
 	if job.Settings.Time > 0 {
 		work += fmt.Sprintf("; to repeat this plan on any machine, replace --time with --work %.8g", p.Goal.Work/taskjob.TFLOP)
 	}
+	if p.Saturated() {
+		work = fmt.Sprintf("work    only %.4g TFLOP of training, because that repeats the examples hundreds of times", p.Work()/taskjob.TFLOP)
+	}
 	lines := []string{
 		fmt.Sprintf("split   %d training, %d validation and %d test examples, of %.0f tokens on average",
 			p.Training, p.Validation, p.Test, p.Base.Tokens),
