@@ -100,3 +100,10 @@ func TestSelectionFollowsImportanceAndShape(t *testing.T) {
 	require.Less(t, layers(selected(Shape{Depth: 0.25})), layers(plain))
 	require.Less(t, selected(Shape{Attention: 3}).Width(0).FFN, plain.Width(0).FFN)
 }
+
+func TestDroppedBlocksKeepThePatternOfAttention(t *testing.T) {
+	c := model.Config{Layers: 6, SlidingWindow: 8, WindowEvery: 3}
+	require.True(t, keepsPattern(c, []int{0, 1, 2, 4}))
+	require.False(t, keepsPattern(c, []int{0, 2, 3, 4, 5}), "full attention comes too early")
+	require.False(t, keepsPattern(c, []int{0, 1}), "no block has full attention")
+}

@@ -73,7 +73,22 @@ func loads(c model.Config) bool {
 	if err == nil {
 		_, err = r.GGUFArch()
 	}
-	return err == nil
+	return err == nil && keepsPattern(c, r.Blocks)
+}
+
+// keepsPattern reports whether some blocks have the kinds of attention that the model's first blocks
+// have, and include every kind. Older versions of llama.cpp, such as b9222, infer the kind from the
+// block's number, and crash if a KV cache has no layer.
+func keepsPattern(c model.Config, blocks []int) bool {
+	kind := func(b int) [2]bool { return [2]bool{c.Window(b) > 0, c.DeltaNet.Blocks != nil && c.DeltaNet.Blocks[b]} }
+	kept := map[[2]bool]bool{}
+	for b := range c.Layers {
+		if b < len(blocks) && kind(blocks[b]) != kind(b) || b >= len(blocks) && !kept[kind(b)] {
+			return false
+		}
+		kept[kind(b)] = true
+	}
+	return true
 }
 
 // canNarrowHidden reports whether a hidden dimension of zeros can be removed from a model without
