@@ -38,7 +38,8 @@ func (p *planner) memory(parameters int64, sparse bool) int64 {
 	return bytes + states + min(activationBytes, 4*tokens*parameters/int64(c.Hidden))
 }
 
-// These are the measured ratios between the speed of a training and of its matrix products.
+// These are the ratios between the speed of a training and of its matrix products. The first was
+// measured with AVX2, and the second is an estimate.
 const exactEfficiency, fastEfficiency = 0.7, 0.25
 
 // Speed estimates how many operations of [Stage].Work this machine does in a second. It times matrix
