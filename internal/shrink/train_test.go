@@ -59,13 +59,17 @@ func validated(t *testing.T, tr *trainer) Result {
 }
 
 func TestEveryFamilyShrinksAndLearns(t *testing.T) {
-	for _, family := range modeltest.Checkpoints() {
+	families := modeltest.Checkpoints()
+	if testing.Short() {
+		families = families[:1]
+	}
+	for _, family := range families {
 		t.Run(family.Name, func(t *testing.T) {
 			f := filesFor(t, family.Write(t))
 			original := trainerOf(t, f.Start, Stage{Batch: 8})
 			before := validated(t, original)
 			shape := Shape{Parameters: before.Parameters * 3 / 4}
-			after, err := Train(t.Context(), pruningStage(shape), lookup{}, f, Options{Threads: 1})
+			after, err := Train(t.Context(), pruningStage(shape), lookup{}, f, Options{Threads: 2})
 			require.NoError(t, err)
 			require.Less(t, after.Parameters, before.Parameters)
 			require.LessOrEqual(t, after.Parameters, max(shape.Parameters, smallest(original.config)))
@@ -101,6 +105,9 @@ func TestRemovingClosedPartsKeepsPredictions(t *testing.T) {
 }
 
 func TestInterruptionsAndThreadsDoNotChangeTheFile(t *testing.T) {
+	if testing.Short() {
+		t.Skip("four trainings take minutes under the race detector")
+	}
 	for _, sparse := range []bool{false, true} {
 		f, s := filesFor(t, model.Builtin), pruningStage(Shape{Parameters: 800e3, Hidden: 192})
 		s.Sparse = sparse
