@@ -12,10 +12,8 @@ import (
 func TestImportanceSumsSquaresOverWindows(t *testing.T) {
 	ck, err := model.Open(model.Builtin)
 	require.NoError(t, err)
-	defer func() { require.NoError(t, ck.Close()) }()
-	m, err := Load(ck, Options{})
-	require.NoError(t, err)
-	defer m.Close()
+	t.Cleanup(func() { require.NoError(t, ck.Close()) })
+	m := loaded(t, ck, Options{})
 	windows := [][]int32{{5, 300, 41, 7}, {90, 12, 600, 8, 77, 3}}
 	const runs = 2
 	for _, name := range []string{"model.layers.4.self_attn.o_proj", "model.layers.4.input_layernorm.weight"} {
@@ -50,10 +48,8 @@ func TestImportanceSumsSquaresOverWindows(t *testing.T) {
 func TestTargetsEqualCountedTokens(t *testing.T) {
 	ck, err := model.Open(model.Builtin)
 	require.NoError(t, err)
-	defer func() { require.NoError(t, ck.Close()) }()
-	m, err := Load(ck, Options{})
-	require.NoError(t, err)
-	defer m.Close()
+	t.Cleanup(func() { require.NoError(t, ck.Close()) })
+	m := loaded(t, ck, Options{})
 	texts, err := m.Generate(t.Context(), []int32{300}, 4, func(_ int, _ []int32, logits []float32) int32 {
 		return int32(slices.Index(logits, slices.Max(logits)))
 	}, nil)

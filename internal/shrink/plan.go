@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/model"
@@ -58,7 +59,7 @@ func Plan(c model.Config, g Goal) (rounds [][]Stage, err error) {
 			"raise the size, or start from a smaller model", megabytes(roundedUp(least)))
 	}
 	p.sketch(least)
-	shortest := totalWork(p.schedule(0))
+	shortest := Work(p.schedule(0)...)
 	tokens := defaultEpochs * float64(g.Examples) * g.Tokens
 	perToken := trainingFLOPs * float64(p.shapeOf(p.wanted).Parameters)
 	g.Work = min(g.Work, mostDefaults*max(shortest, perToken*tokens))
@@ -71,7 +72,7 @@ func Plan(c model.Config, g Goal) (rounds [][]Stage, err error) {
 	if g.Work > 40*shortest {
 		p.addDraft()
 	}
-	return p.schedule(g.Work - totalWork(p.schedule(0))), nil
+	return p.schedule(g.Work - Work(p.schedule(0)...)), nil
 }
 
 type planner struct {
@@ -208,11 +209,10 @@ func learningRate(parameters int64) float64 {
 	return min(0.0021*math.Sqrt(defaultParameters/float64(parameters)), 0.02)
 }
 
-func totalWork(rounds [][]Stage) (work float64) {
-	for _, round := range rounds {
-		for _, s := range round {
-			work += s.Work
-		}
+// Work returns the estimated floating-point operations of some rounds of stages.
+func Work(rounds ...[]Stage) (work float64) {
+	for _, s := range slices.Concat(rounds...) {
+		work += s.Work
 	}
 	return work
 }

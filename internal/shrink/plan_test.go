@@ -33,7 +33,7 @@ func TestPlanSpendsTheWorkAndReachesTheSize(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			rounds, err := Plan(smallLlama(t), goalWith(g))
 			require.NoError(t, err)
-			require.InEpsilon(t, g.Work, totalWork(rounds), 0.02)
+			require.InEpsilon(t, g.Work, Work(rounds...), 0.02)
 			var names []string
 			var sizes []int64
 			for _, round := range rounds {

@@ -37,15 +37,8 @@ func (p *Plan) scoreTime(s shrink.Stage) time.Duration {
 	return p.duration(generateWork * parametersPerByte * float64(s.Bytes) * tokens)
 }
 
-func workOf(stages []shrink.Stage) (work float64) {
-	for _, stage := range stages {
-		work += stage.Work
-	}
-	return work
-}
-
 // Work returns the floating-point operations of all stages.
-func (p *Plan) Work() float64 { return workOf(p.stages()) }
+func (p *Plan) Work() float64 { return shrink.Work(p.Rounds...) }
 
 // Memory estimates the bytes of memory that the largest stage needs.
 func (p *Plan) Memory() (bytes int64) {

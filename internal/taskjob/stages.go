@@ -24,7 +24,7 @@ import (
 
 func (j *Job) trainingStep(round int) Step {
 	stages := j.Plan.Rounds[round]
-	step := Step{Name: fmt.Sprintf("train-%d", round+1), Takes: j.Plan.duration(workOf(stages))}
+	step := Step{Name: fmt.Sprintf("train-%d", round+1), Takes: j.Plan.duration(shrink.Work(stages))}
 	var does []string
 	for _, stage := range stages {
 		does = append(does, stage.Does)
