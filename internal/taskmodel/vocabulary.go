@@ -54,9 +54,22 @@ func newBuilder(ck *model.Checkpoint) (b *builder, err error) {
 		b.unknown = b.special(b.source.Unknown, "<unk>")
 	}
 	b.end = b.special(b.source.EOS, "<|endoftext|>")
-	b.start = b.special(b.source.BOS, b.end)
+	b.start = b.special(usualStart(b.source), "<|request|>")
 	b.special(-1, separator)
 	return b, nil
+}
+
+// usualStart returns the BOS token if the model's inputs begin with it, and otherwise -1. Many models
+// name a BOS token that they have never seen in the first position. After it, Granite 4.0 forms no
+// attention sink (Sun et al., arXiv 2402.17762), and cannot learn the task.
+func usualStart(v *tokenizer.Vocabulary) int {
+	if v.BOS < 0 || v.AddBOS || strings.Contains(v.ChatTemplate, "bos_token") {
+		return v.BOS
+	}
+	if v.BOS != v.EOS && strings.Contains(v.ChatTemplate, v.Tokens[v.BOS].Text) {
+		return v.BOS
+	}
+	return -1
 }
 
 func (b *builder) encode(text string) []int32 { return b.tokenizer.Encode([]byte(text)) }
