@@ -103,6 +103,7 @@ var arrows = map[string][]string{
 	"internal/lint":                    {},
 	"bench/largemodel":                 {"internal/modeltest"},
 	"bench/picture":                    {"export", "objective", "report"},
+	"bench/taskmodels":                 {"evalworker/evaluator", "export", "model", "internal/answers", "internal/durable", "internal/examples", "internal/jobdir", "internal/llama/llamatest", "internal/shrink", "internal/taskjob", "internal/taskmodel"},
 	"bench/shrinkage":                  {"engine", "internal/obs", "level", "model"},
 	"evalworker/training/trainingtest": {"internal/jobs", "internal/modeltest"},
 	"evalworker/training":              {"bank", "evalworker/corpus", "evalworker/evaluator", "export", "internal/durable", "internal/fault", "internal/hub", "internal/jobs", "internal/kernel", "internal/packed", "level", "model", "model/tokenizer", "nas", "search", "sparseft", "objective", "workflows/payload", "internal/jobdir"},
