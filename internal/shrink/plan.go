@@ -42,8 +42,8 @@ const (
 )
 
 // Plan returns rounds of stages. A stage depends only on stages of earlier rounds. c describes the
-// original model or the base model. If the size cannot be reached, or the work is too little to
-// reach it, the error says so for the user. Work beyond about 250 epochs stays unused.
+// original model or the base model. If the size cannot be reached, or the work or the memory is too
+// little, the error says so for the user. Work beyond about 250 epochs stays unused.
 func Plan(c model.Config, g Goal) (rounds [][]Stage, err error) {
 	if c, err = withoutMTP(c); err != nil {
 		return nil, err
@@ -59,7 +59,12 @@ func Plan(c model.Config, g Goal) (rounds [][]Stage, err error) {
 			"raise the size, or start from a smaller model", megabytes(roundedUp(least)))
 	}
 	p.sketch(least)
-	shortest := Work(p.schedule(0)...)
+	rounds = p.schedule(0)
+	if need := rounds[0][0].Memory; g.Memory > 0 && need > g.Memory {
+		return nil, fault.BadSetting("max-memory", "even sparse fine-tuning of this model needs about %s, but the limit is %s: "+
+			"raise the limit, or start from a smaller model", megabytes(roundedUp(need)), megabytes(g.Memory))
+	}
+	shortest := Work(rounds...)
 	tokens := defaultEpochs * float64(g.Examples) * g.Tokens
 	perToken := trainingFLOPs * float64(p.shapeOf(p.wanted).Parameters)
 	g.Work = min(g.Work, mostDefaults*max(shortest, perToken*tokens))

@@ -54,6 +54,8 @@ func TestPlanRefusesWhatCannotBeReached(t *testing.T) {
 	require.ErrorContains(t, err, "the smallest file")
 	_, err = Plan(smallLlama(t), goalWith(Goal{Size: 10e6, Work: 1e12}))
 	require.ErrorContains(t, err, "TFLOP")
+	_, err = Plan(smallLlama(t), goalWith(Goal{Size: 10e6, Memory: 100e6}))
+	require.ErrorContains(t, err, "even sparse fine-tuning")
 }
 
 func TestPlanLimitsHugeSizesAndWork(t *testing.T) {
