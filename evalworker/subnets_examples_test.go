@@ -183,6 +183,7 @@ func TestJobWithExamples(t *testing.T) {
 		set, _, err := examples.Read(examples.Source{Path: filepath.Join(dir, jobdir.TeacherAnswers)})
 		require.NoError(t, err)
 		require.Len(t, set.All(), 120)
+		require.Positive(t, set.ModelLabelled())
 	})
 
 	t.Run("removal leaves nothing", func(t *testing.T) {

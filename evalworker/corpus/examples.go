@@ -79,6 +79,7 @@ func (r reader) example(f fields) (Record, error) {
 	f.quote(ask)
 	f.quote(answer)
 	record, err := r.prompt(f, messages, ask)
+	record.ModelLabelled = string(f["model_labelled"]) == "true"
 	if err != nil || answer == "" || len(record.Messages) == 0 {
 		return record, err
 	}

@@ -20,6 +20,8 @@ type Record struct {
 	Text     string
 	Messages []Message
 	Name     string // of a prompt, see [Prompts]
+	// ModelLabelled is the field model_labelled of an entry. Only [ReadExamples] sets it.
+	ModelLabelled bool
 
 	sequence *Sequence // If it is set, the record has neither a text nor messages.
 }

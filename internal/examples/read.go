@@ -101,6 +101,8 @@ func (r *reader) file(path string) ([]Example, error) {
 		}
 		if len(turns) == 0 {
 			incomplete = append(incomplete, record.Place)
+		} else {
+			turns[len(turns)-1].ModelLabelled = record.ModelLabelled
 		}
 		all = append(all, turns...)
 	}

@@ -44,6 +44,8 @@ func (t Task) provenance() string {
 	}
 	if t.Teacher != "" {
 		text += fmt.Sprintf(" Examples without an answer were model-labelled by `%s`, whose terms may apply too.", publicName(t.Teacher))
+	} else if t.ModelLabelled > 0 {
+		text += " Some or all of the examples were model-labelled."
 	}
 	return text + " The weights and the vocabulary can reveal text from the training examples."
 }
