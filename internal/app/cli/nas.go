@@ -85,7 +85,7 @@ func subnetsFlags(f *pflag.FlagSet, j *jobs.Subnets) {
 		"all attention and MLP parameters (default 0.5)")
 	fractions(f, "smallest")
 	f.StringVar(&j.Method, "method", j.Method, "fine-tuning method; see finetune --method (default full)")
-	f.StringVar(&j.Search, "search", j.Search, "search method. With --examples: importance, or evolution, which "+
+	f.StringVar(&j.Search, "search", j.Search, "search method. With --examples: importance (the default), or evolution, which "+
 		"also trains several shapes and keeps the best. Otherwise: guided, or linas or "+
 		"nsga2 as in LLaMA-NAS (default guided, or linas if --objectives includes error)")
 	flagsOfRun(f, "population")

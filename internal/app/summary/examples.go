@@ -73,6 +73,9 @@ func (pr *Printer) dryRunTask(p resolve.SubnetsPlan) error {
 		Work:  cmp.Or(plan.Goal.Work, plan.Work()) / taskjob.TFLOP,
 		Takes: p.Task.Takes(), Memory: plan.Memory(), Disk: plan.Disk(),
 	}
+	if plan.Saturated() {
+		f.Work = plan.Work() / taskjob.TFLOP
+	}
 	var lines []string
 	for _, step := range p.Task.Steps() {
 		f.Steps = append(f.Steps, subnetsCost{Step: step.Name, Does: step.Does, Takes: step.Takes})
