@@ -20,7 +20,7 @@ func (p Prepared) CheckPrompts(folder string) error {
 		return nil
 	}
 	return cannotContinue(folder, "an earlier version of paretopress made wrong prompts of its questions "+
-		"(it left out passages, or used MMLU's prompt)")
+		"(it left out passages, repeated a prefix, or used MMLU's prompt)")
 }
 
 // retokenized reports whether the run has stored other held-out tokens than those of a split.

@@ -76,6 +76,9 @@ func (r *record) plain(mmlu bool) (it item, err error) {
 	if it.labels != nil {
 		it.answer = r.text("answerkey")
 	}
+	if bare, ok := strings.CutPrefix(question, "Question: "); ok { // LLM Foundry's files include the prompt.
+		question, it.revised = strings.TrimSpace(strings.TrimSuffix(bare, "Answer:")), true
+	}
 	whole := question
 	if passage != "" && !strings.Contains(question, passage) {
 		whole, it.revised = passage+" "+question, true
