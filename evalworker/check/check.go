@@ -11,6 +11,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/drafts"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/task"
+	"github.com/paretopress/paretopress/internal/choices"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/vocab"
 	"github.com/paretopress/paretopress/model"
@@ -375,17 +376,13 @@ func (m *Original) departures(ctx context.Context, i, vocab int) (n int, err err
 
 // choose returns the loaded model's answers to the task.
 func (m *Original) choose(ctx context.Context, report payload.Reporter) ([]int, error) {
-	nll := make([]float64, len(m.choices.Windows))
-	if len(nll) == 0 {
+	if len(m.choices.Windows) == 0 {
 		return nil, nil
 	}
-	step := counter(report, "choices", len(nll), "")
-	for i, window := range m.choices.Windows {
-		var err error
-		if nll[i], err = m.runtime.NLL(ctx, evaluator.Passage{Tokens: window, From: m.choices.Starts[i]}); err != nil {
-			return nil, err
-		}
-		step(1)
+	progress := report.Count(payload.Progress{Total: int64(len(m.choices.Windows)), Unit: "choices"})
+	nll, err := choices.Score(ctx, m.runtime, nil, m.choices, choices.Options{Progress: progress})
+	if err != nil {
+		return nil, err
 	}
 	return m.options.Task.Answers(nll), nil
 }

@@ -19,7 +19,7 @@ const module = "github.com/paretopress/paretopress"
 // Every package must be listed: adding one means deciding what it may import.
 var arrows = map[string][]string{
 	"cmd/paretopress":                  {"internal/app/cli", "internal/machine"},
-	"evalworker/check":                 {"evalworker/drafts", "evalworker/corpus", "evalworker/evaluator", "evalworker/task", "internal/fault", "internal/ordered", "model", "model/tokenizer", "objective", "workflows/payload", "internal/vocab", "internal/jobs"},
+	"evalworker/check":                 {"internal/choices", "evalworker/drafts", "evalworker/corpus", "evalworker/evaluator", "evalworker/task", "internal/fault", "internal/ordered", "model", "model/tokenizer", "objective", "workflows/payload", "internal/vocab", "internal/jobs"},
 	".":                                {"internal/filecheck", "bank", "evalworker/rundir", "internal/durable", "internal/hub", "internal/outfile", "search", "evalworker/writer", "evalworker", "evalworker/check", "evalworker/front", "evalworker/results", "evalworker/score", "internal/app/catalog", "internal/fault", "internal/jobs", "internal/kernel", "internal/llama", "internal/app/resolve", "internal/app/ui", "objective", "report", "workflows", "workflows/payload", "evalworker/evaluator", "internal/taskfront"},
 	"internal/app/ui":                  {"internal/fault", "evalworker/front", "export", "internal/jobs", "objective", "report", "workflows", "workflows/payload"},
 	"internal/app/catalog":             {"internal/outfile", "evalworker", "evalworker/front", "evalworker/results", "evalworker/rundir", "evalworker/training", "internal/durable", "internal/fault", "internal/jobdir", "internal/jobs", "internal/app/start", "internal/app/ui", "workflows", "workflows/payload", "internal/taskjob"},
@@ -70,7 +70,8 @@ var arrows = map[string][]string{
 	"model/imatrix":                    {"model/gguf", "internal/fault", "internal/packed"},
 	"model/gguf":                       {"internal/fault", "internal/safetensors", "internal/packed"},
 	"internal/modeltest":               {"model/gguf", "internal/safetensors"},
-	"internal/llama":                   {},
+	"internal/llama":                   {"internal/kernel"},
+	"internal/choices":                 {"evalworker/evaluator", "evalworker/task", "model"},
 	"internal/llama/llamatest":         {"internal/llama", "model/gguf"},
 	"internal/obs":                     {"internal/kernel", "internal/machine"},
 	"internal/obs/obstest":             {"internal/obs", "internal/packed"},
@@ -153,6 +154,7 @@ var tests = map[string][]string{
 	"internal/shrink":            {"internal/modeltest"},
 	"internal/taskmodel":         {"internal/builtin", "internal/modeltest"},
 	"evalworker/check":           {"internal/modeltest"},
+	"internal/choices":           {"evalworker/evaluator/llama", "internal/llama/llamatest", "internal/modeltest"},
 	"internal/answers":           {"internal/llama/llamatest", "internal/modeltest"},
 	"internal/taskquant":         {"evalworker", "evalworker/rundir", "internal/modeltest"},
 	"evalworker/builder":         {"internal/modeltest"},

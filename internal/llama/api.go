@@ -51,6 +51,8 @@ var c struct {
 	CtxParams    func() ctxParams                                                   `c:"llama_context_default_params"`
 	LoadModel    func(path string, p modelParams) handle                            `c:"llama_model_load_from_file"`
 	FreeModel    func(handle)                                                       `c:"llama_model_free"`
+	IsRecurrent  func(model handle) bool                                            `c:"llama_model_is_recurrent"`
+	IsHybrid     func(model handle) bool                                            `c:"llama_model_is_hybrid"`
 	NewContext   func(model handle, p ctxParams) handle                             `c:"llama_init_from_model"`
 	FreeContext  func(handle)                                                       `c:"llama_free"`
 	LastLogits   func(c handle, i int32) unsafe.Pointer                             `c:"llama_get_logits_ith"`

@@ -13,6 +13,7 @@ var batchAPI struct {
 	New         func(context handle) handle                           `c:"llama_batch_ext_init"`
 	Free        func(batch handle)                                    `c:"llama_batch_ext_free"`
 	Add         func(batch handle, sequence, token int32) int32       `c:"llama_batch_ext_add_token"`
+	AddSequence func(batch handle, index, sequence int32) bool        `c:"llama_batch_ext_add_seq"`
 	SetPosition func(batch handle, index int32, position *int32) bool `c:"llama_batch_ext_set_pos"`
 	SetLogits   func(batch handle, index int32, wanted bool) bool     `c:"llama_batch_ext_set_output_logits"`
 	Process     func(context handle, kind int32, batch handle) int32  `c:"llama_process"`
@@ -35,12 +36,6 @@ type legacyBatch struct {
 	nSeq  uintptr
 	seq   uintptr
 	out   uintptr
-}
-
-// batchToken is one token of a batch.
-type batchToken struct {
-	id, position, sequence int32
-	logits                 bool // whether the logits after this token are wanted
 }
 
 // computeBatch runs a batch in a context and reports whether that succeeded. bindBatches sets it.
@@ -66,9 +61,14 @@ func processBatch(context handle, tokens []batchToken) bool {
 	batch := batchAPI.New(context)
 	defer batchAPI.Free(batch)
 	for _, t := range tokens {
-		index := batchAPI.Add(batch, t.sequence, t.id)
+		index := batchAPI.Add(batch, t.sequences[0], t.id)
 		if index < 0 || !batchAPI.SetPosition(batch, index, &t.position) || !batchAPI.SetLogits(batch, index, t.logits) {
 			return false
+		}
+		for _, sequence := range t.sequences[1:] {
+			if !batchAPI.AddSequence(batch, index, sequence) {
+				return false
+			}
 		}
 	}
 	return batchAPI.Process(context, processDecode, batch) == 0
@@ -82,8 +82,8 @@ func decodeBatch(context handle, tokens []batchToken) bool {
 	ids, positions, counts, logits := make([]int32, n), make([]int32, n), make([]int32, n), make([]bool, n)
 	sequences := make([]uintptr, n+1) // a null pointer ends the list
 	for i, t := range tokens {
-		ids[i], positions[i], counts[i], logits[i] = t.id, t.position, 1, t.logits
-		sequences[i] = address(&pin, []int32{t.sequence})
+		ids[i], positions[i], counts[i], logits[i] = t.id, t.position, int32(len(t.sequences)), t.logits
+		sequences[i] = address(&pin, t.sequences)
 	}
 	batch := legacyBatch{
 		n: int64(n), token: address(&pin, ids), pos: address(&pin, positions),

@@ -3,6 +3,7 @@
 package llama
 
 import (
+	"bytes"
 	"errors"
 	"unsafe"
 )
@@ -20,6 +21,7 @@ type (
 var at struct {
 	layers, loading, lazy, repack int // repack in bytes
 	fused, callback, cache        int
+	unified                       int // in bytes; 0 if it was not found
 	shape, strides, source        uintptr
 }
 
@@ -39,6 +41,7 @@ func findLayout() error {
 	if err := findCtxParams(ints(&p)); err != nil {
 		return err
 	}
+	findUnified(&p)
 	return findTensor()
 }
 
@@ -85,6 +88,20 @@ func findCtxParams(w []int32) error {
 		}
 	}
 	return errors.New("llama_context_params lack the callback or the type of attention")
+}
+
+// findUnified looks for the flags embeddings, offload_kqv, no_perf, op_offload, swa_full and
+// kv_unified, of which the middle four are set. Only speed depends on finding them.
+func findUnified(p *ctxParams) {
+	flags := []byte{0, 1, 1, 1, 1, 0}
+	at.unified = 0
+	if i := bytes.Index(p.bytes(), flags); i >= 0 {
+		at.unified = i + len(flags) - 1
+	}
+}
+
+func (p *ctxParams) bytes() []byte {
+	return unsafe.Slice((*byte)(unsafe.Pointer(p)), unsafe.Sizeof(*p))
 }
 
 // findTensor finds the fields of ggml_tensor in a product whose operands are known.
@@ -142,6 +159,12 @@ func (p *ctxParams) share(texts int) {
 	const step = 256 // to which llama.cpp rounds the room of a text
 	w := ints(p)
 	w[0], w[3] = (w[0]+step-1)/step*step*int32(texts), int32(texts)
+}
+
+// unify lets several texts share one KV cache, so that a token can belong to more than one of them.
+func (p *ctxParams) unify(texts int) {
+	ints(p)[3] = int32(texts)
+	p.bytes()[at.unified] = 1
 }
 
 // field reads a field of a struct of ggml.

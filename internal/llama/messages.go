@@ -23,6 +23,8 @@ const (
 	MethodCache   = "Llama.Cache"
 	MethodAside   = "Llama.Aside"
 	MethodTime    = "Llama.Time"
+
+	MethodContinuations = "Llama.Continuations"
 )
 
 // Ready is the line by which a child says that it serves.
@@ -113,6 +115,12 @@ type Scored struct {
 	NLL, KL  []float64
 	Top      []int32 // the most probable token in the place of each
 	SameTop  int     // positions at which the teacher has the same most probable token
+}
+
+// ContinuationArgs name windows whose last tokens are scored, given the tokens before them.
+type ContinuationArgs struct {
+	Windows [][]int32
+	Starts  []int // index of the first scored token of each window, at least 1
 }
 
 // WatchArgs sum over what matrices are multiplied by.

@@ -31,6 +31,8 @@ type loaded struct {
 	prompts [][]int32 // the last prompt of each slot, if [Server.Answer] has made the context
 	room    int       // tokens that each slot holds
 
+	treeSize int // tokens that the context holds, if [Server.Continuations] has made it
+
 	weights  map[string][]tensor // several where devices have copies, as of a head that is the embedding too
 	names    []string            // of the weights, in the order of their first use
 	products []product           // in the order of the graph
@@ -125,13 +127,24 @@ func (m *loaded) fit(n int) error {
 // newContext replaces the context by one for several texts of n tokens each. llama.cpp calls
 // watch, unless it is 0, for each node of a graph.
 func (m *loaded) newContext(texts, n int, watch uintptr) error {
-	m.freeContext()
-	p := c.CtxParams()
-	p.set(n, min(n, RowsAtOnce), m.exact, watch)
+	p := m.contextParams(n, watch)
 	if texts > 1 {
 		p.share(texts)
 	}
+	return m.replaceContext(p, n)
+}
+
+// contextParams returns the parameters of a context for one text of n tokens.
+func (m *loaded) contextParams(n int, watch uintptr) ctxParams {
+	p := c.CtxParams()
+	p.set(n, min(n, RowsAtOnce), m.exact, watch)
 	p.store(m.cache)
+	return p
+}
+
+// replaceContext replaces the context by one with the given parameters, for texts of n tokens.
+func (m *loaded) replaceContext(p ctxParams, n int) error {
+	m.freeContext()
 	if m.context = c.NewContext(m.model, p); m.context == 0 {
 		return fmt.Errorf("llama.cpp does not have enough memory for windows of %d tokens%s", n, said())
 	}
@@ -193,11 +206,17 @@ func (m *loaded) extend(tokens []int32, all bool, watch watcher) error {
 func (m *loaded) decode(texts []Addition, all bool, watch watcher) error {
 	var tokens []batchToken
 	for _, text := range texts {
+		slot := []int32{int32(text.Slot)}
 		for i, id := range text.Tokens {
 			last := i == len(text.Tokens)-1
-			tokens = append(tokens, batchToken{id: id, position: int32(text.At + i), sequence: int32(text.Slot), logits: all || last})
+			tokens = append(tokens, batchToken{id: id, position: int32(text.At + i), sequences: slot, logits: all || last})
 		}
 	}
+	return m.compute(tokens, watch)
+}
+
+// compute runs one batch.
+func (m *loaded) compute(tokens []batchToken, watch watcher) error {
 	threads := int32(m.threads.count())
 	c.SetThreads(m.context, threads, threads)
 	m.watch, m.err = m.correct(watch), nil
@@ -248,7 +267,7 @@ func (m *loaded) freeContext() {
 	if m.context != 0 {
 		c.FreeContext(m.context)
 	}
-	m.context, m.size, m.prompts = 0, 0, nil
+	m.context, m.size, m.treeSize, m.prompts = 0, 0, 0, nil
 }
 
 func (m *loaded) free() {

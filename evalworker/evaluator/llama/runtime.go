@@ -8,6 +8,7 @@ import (
 	"math"
 	"runtime"
 	"slices"
+	"strings"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -194,7 +195,7 @@ func (r *fileRuntime) score(ctx context.Context, p evaluator.Passage, taught boo
 	if s.Untaught {
 		return s, errors.New("the passage was not taught")
 	}
-	if slices.ContainsFunc(slices.Concat(s.NLL, s.KL), func(x float64) bool { return math.IsNaN(x) || math.IsInf(x, 0) }) {
+	if slices.ContainsFunc(slices.Concat(s.NLL, s.KL), notFinite) {
 		return s, fault.NotFinite("the model's output is not finite")
 	}
 	return s, nil
@@ -212,6 +213,23 @@ func (r *fileRuntime) NLL(ctx context.Context, p evaluator.Passage) (sum float64
 	}
 	return sum, err
 }
+
+// NLLs returns what NLL returns for each passage. The prefix that neighboring passages share is
+// computed once.
+func (r *fileRuntime) NLLs(ctx context.Context, passages []evaluator.Passage) (nll []float64, err error) {
+	var a llama.ContinuationArgs
+	for _, p := range passages {
+		a.Windows = append(a.Windows, p.Tokens)
+		a.Starts = append(a.Starts, p.From)
+	}
+	err = r.child.Call(ctx, llama.MethodContinuations, a, &nll)
+	if slices.ContainsFunc(nll, notFinite) || err != nil && strings.Contains(err.Error(), llama.NotFinite) {
+		return nil, fault.NotFinite(llama.NotFinite)
+	}
+	return nll, err
+}
+
+func notFinite(x float64) bool { return math.IsNaN(x) || math.IsInf(x, 0) }
 
 func (r *fileRuntime) Teach(ctx context.Context, p evaluator.Passage, noise bool) ([]float64, error) {
 	a := llama.TeachArgs{Key: evaluator.WindowKey(p.Tokens), Window: p.Tokens, Skip: p.From - 1}
