@@ -70,23 +70,26 @@ func (f *figure) name(name string, marks ...plot.Thumbnailer) {
 
 // write writes the figure in a format: svg, pdf or png.
 func (f *figure) write(w io.Writer, format string, height vg.Length) error {
-	return writePicture(w, format, height, func(c draw.Canvas) {
-		c = drawTitle(draw.Crop(c, margin, -margin, margin, -margin), f.title)
-		if len(f.named) > 0 {
-			width := f.legend.Rectangle(c).Size().X
-			f.legend.Draw(draw.Crop(c, c.Size().X-width, 0, 0, 0))
-			c.Max.X -= width + margin
-		}
-		style, inner := sans(textSize), draw.Crop(c, 0, 0, 1.7*textSize, 0)
-		if f.y != "" {
-			inner.Min.X += 1.7 * textSize
-		}
-		f.Draw(inner)
-		middle := f.DataCanvas(inner).Rectangle
-		c.FillText(style, vg.Point{X: (middle.Min.X + middle.Max.X) / 2, Y: c.Min.Y + textSize/2}, f.x)
-		style.Rotation = math.Pi / 2
-		c.FillText(style, vg.Point{X: c.Min.X + textSize/2, Y: (middle.Min.Y + middle.Max.Y) / 2}, f.y)
-	})
+	return writePicture(w, format, height, f.paintOn)
+}
+
+// paintOn draws the figure on a canvas.
+func (f *figure) paintOn(c draw.Canvas) {
+	c = drawTitle(draw.Crop(c, margin, -margin, margin, -margin), f.title)
+	if len(f.named) > 0 {
+		width := f.legend.Rectangle(c).Size().X
+		f.legend.Draw(draw.Crop(c, c.Size().X-width, 0, 0, 0))
+		c.Max.X -= width + margin
+	}
+	style, inner := sans(textSize), draw.Crop(c, 0, 0, 1.7*textSize, 0)
+	if f.y != "" {
+		inner.Min.X += 1.7 * textSize
+	}
+	f.Draw(inner)
+	middle := f.DataCanvas(inner).Rectangle
+	c.FillText(style, vg.Point{X: (middle.Min.X + middle.Max.X) / 2, Y: c.Min.Y + textSize/2}, f.x)
+	style.Rotation = math.Pi / 2
+	c.FillText(style, vg.Point{X: c.Min.X + textSize/2, Y: (middle.Min.Y + middle.Max.Y) / 2}, f.y)
 }
 
 // drawTitle draws a title at the top of a canvas, and returns what is left below it.

@@ -72,9 +72,7 @@ func WriteFront(w io.Writer, format string, runs []Run) error {
 		})
 		f.add(run, "other files", draw.GlyphStyle{Color: otherInk, Radius: 2.8, Shape: draw.BoxGlyph{}}, false, func(m Model) bool { return m.Name != "" })
 	}
-	if least := f.X.Max / 10; f.X.Max-f.X.Min < least { // models of one size differ by some bytes
-		f.X.Min, f.X.Max = f.X.Min-least/2, f.X.Max+least/2
-	}
+	spreadAtLeast(&f.X, f.X.Max/10) // Models of one size differ by some bytes.
 	pad(&f.X, 0.07)
 	pad(&f.Y, 0.06)
 	f.Add(painter(f.paint))

@@ -30,7 +30,7 @@ func Style() template.CSS { return template.CSS(read("report.css")) }
 // WriteHTML writes an interactive report of some runs as one HTML page that loads nothing else. The
 // same runs give the same bytes.
 func WriteHTML(w io.Writer, runs []Run) error {
-	t, err := template.New("report").Parse(read("report.html"))
+	t, err := filesTemplate().New("report").Parse(read("report.html"))
 	if err == nil {
 		err = t.Execute(w, struct {
 			Runs    []Run

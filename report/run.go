@@ -38,6 +38,8 @@ type Run struct {
 	Inputs [][2]string `json:"inputs"`
 	// Vocabulary is a paragraph on what the run has pruned from the vocabulary.
 	Vocabulary string `json:"vocabulary,omitempty"`
+	// Compared has the run's files and other files side by side. It is nil unless they were compared.
+	Compared *Files `json:"-"`
 }
 
 // File is a file or folder that a run writes, with the model in it.

@@ -237,7 +237,7 @@ func (p *Pool) slot(key Key, path string, cache int64, student *model.Checkpoint
 // teacher.
 func viewOf(ck *model.Checkpoint, key Key, student *model.Checkpoint) (*model.Checkpoint, error) {
 	if student != nil {
-		if err := canTeach(ck, student); err != nil {
+		if err := CanTeach(ck, student); err != nil {
 			return nil, err
 		}
 		return ck.WithVocab(student.Config().Vocab)

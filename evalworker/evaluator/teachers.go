@@ -101,9 +101,9 @@ func (s *Slot) Teacher(ctx context.Context, windows [][]int32, progress func()) 
 	return s.Join(found...), nil
 }
 
-// canTeach returns an error unless a model's predictions can be compared with another model's.
+// CanTeach returns an error unless a model's predictions can be compared with another model's.
 // Their embeddings may be padded to different numbers of rows.
-func canTeach(teacher, m *model.Checkpoint) error {
+func CanTeach(teacher, m *model.Checkpoint) error {
 	from, to := teacher.Config(), m.Config()
 	a, errA := teacher.Tokenizer()
 	b, errB := m.Tokenizer()

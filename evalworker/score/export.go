@@ -167,7 +167,7 @@ func readText(x *writer.Subject, p *Point, in writer.Input) (err error) {
 		x.Windows = x.Windows.First(in.MaxWindows)
 		return err
 	}
-	x.Windows, x.Text, err = readWindows(in.Text, x.Slot, x.SeqLen, in.MaxWindows)
+	x.Windows, x.Text, err = readWindows(in.Text, x.Slot.Checkpoint, x.SeqLen, in.MaxWindows)
 	return err
 }
 

@@ -132,7 +132,7 @@ func openObserved(ctx context.Context, h *host.Host, in ImportanceInput, by stri
 	if err != nil {
 		return o, err
 	}
-	if o.windows, _, err = readWindows(in.Text, o.slot, o.slot.Config().Within(in.SeqLen), 0); err != nil {
+	if o.windows, _, err = readWindows(in.Text, o.slot.Checkpoint, o.slot.Config().Within(in.SeqLen), 0); err != nil {
 		h.Pool.Release(o.slot)
 		return o, err
 	}

@@ -1,7 +1,6 @@
 package score
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -10,6 +9,7 @@ import (
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/rundir"
@@ -48,6 +48,10 @@ type Input struct {
 	// of a run as the run had them.
 	ExactInputs bool
 
+	// SavedScores is a directory that keeps the task scores of stored models that are compared with a
+	// teacher, so that a repeated call computes only what is missing. If it is empty, none are kept.
+	SavedScores string
+
 	// Set for a point of a run, see [OfRun]: the run's text, and the size and bits a weight as the
 	// run counts them.
 	own        corpus.Windows
@@ -68,7 +72,7 @@ type Result struct {
 	PerToken *objective.PerToken // with KL
 	Seconds  float64             // time of its evaluation on the text, without loading and without the evaluation of the dense model
 	Task     *front.TaskScore    // nil without a task
-	Dense    *front.TaskScore    // of the dense model; nil without a task or if that is the model
+	Dense    *front.TaskScore    // of the dense model, or of a stored model's teacher; nil without a task or if that is the model
 	Flips    *task.Flips         // with Dense
 	Bytes    int64               // stored bytes of the whole model, including a delta
 	Bits     float64             // stored bits of the linear modules per weight
@@ -91,26 +95,38 @@ func (r *Result) setText(s rundir.Score, kl bool) {
 	}
 }
 
+// setTask grades a model's answers and compares them with the original's.
+func (r *Result) setTask(questions task.Task, original, answers []int) {
+	r.Task, r.Dense = Grade(questions, answers, original), Grade(questions, original, original)
+	r.Flips = new(questions.Flips(original, answers))
+}
+
 // Model scores one model on a whole text, on a task or on both, without a run folder.
 func Model(ctx context.Context, h *host.Host, in Input, report payload.Reporter) (Result, error) {
 	var out Result
 	if in.Teacher != "" {
-		if out, err := acrossVocabularies(ctx, h, in, report); !errors.Is(err, errSameVocabulary) {
+		if in.Config+in.Delta+in.Bank == "" {
+			return oneFile(ctx, h, in, report)
+		}
+		again := func(h *host.Host, in Input) (Result, error) { return Model(ctx, h, in, report) }
+		if out, err := acrossVocabularies(ctx, h, in, again); !errors.Is(err, errSameVocabulary) {
 			return out, err
 		}
-		if out, err := scoreFile(ctx, h, in, report); !errors.Is(err, errEngineCompares) {
-			return out, err
+		if in.Evaluator == llama.Name {
+			return out, fault.Mark(fault.ErrJob, fault.Setting("teacher", "llama.cpp compares only stored files: "+
+				"export the model first, instead of using --config or --delta"))
 		}
 	}
-	s, err := h.Acquire(ctx, evaluator.Key{Ref: in.Model, Numerics: evaluator.MustParseNumerics(cmp.Or(in.Numerics, jobs.NumericsExact)), Evaluator: in.Evaluator, Teacher: in.Teacher,
-		Fold: evaluator.FoldOf(in.Bank)})
+	key := in.key(in.Model, in.Evaluator)
+	key.Teacher, key.Fold = in.Teacher, evaluator.FoldOf(in.Bank)
+	s, err := h.Acquire(ctx, key)
 	if err != nil {
 		return out, err
 	}
 	defer h.Pool.Release(s)
 	var windows corpus.Windows
 	if in.Text != "" || in.Task == "" {
-		if windows, out.Note, err = in.windows(s); err != nil {
+		if windows, out.Note, err = in.windows(s.Checkpoint); err != nil {
 			return out, err
 		}
 	}
@@ -149,16 +165,7 @@ func Model(ctx context.Context, h *host.Host, in Input, report payload.Reporter)
 	if err != nil {
 		return out, err
 	}
-	if candidate, err = s.AsRun(candidate); err != nil {
-		return out, err
-	}
-	if !in.ExactInputs && (in.asLlamaCpp || in.comparesFile(s)) {
-		if candidate, err = s.AsLlamaCpp(candidate, levels); err != nil {
-			return out, err
-		}
-		out.RoundedInputs = slices.ContainsFunc(slices.Collect(maps.Values(candidate)), func(r model.Replacement) bool { return r.Inputs != nil })
-	}
-	if candidate, err = in.cached(ctx, s, candidate); err != nil {
+	if candidate, out.RoundedInputs, err = in.asRun(ctx, s, candidate, levels); err != nil {
 		return out, err
 	}
 	out.Bytes += more.Regrown + more.Beside
@@ -190,33 +197,48 @@ func Model(ctx context.Context, h *host.Host, in Input, report payload.Reporter)
 		if given[0] == nil || given[1] == nil {
 			return out, fault.NotFinite("--task: the model's output is not finite")
 		}
-		out.Task = Grade(questions, given[1], given[0])
-		if in.Config != "" || delta != nil {
-			flips := questions.Flips(given[0], given[1])
-			out.Dense, out.Flips = Grade(questions, given[0], given[0]), &flips
+		out.setTask(questions, given[0], given[1])
+		if in.Config == "" && delta == nil {
+			out.Dense, out.Flips = nil, nil
 		}
 	}
 	return out, nil
 }
 
+// asRun adds the quantization of activations and of the KV cache to a variant. rounded reports
+// whether activations are quantized as llama.cpp does it.
+func (in Input) asRun(ctx context.Context, s *evaluator.Slot, v model.Variant, levels level.Assignment) (_ model.Variant, rounded bool, err error) {
+	if v, err = s.AsRun(v); err != nil {
+		return nil, false, err
+	}
+	if !in.ExactInputs && (in.asLlamaCpp || in.comparesFile(s)) {
+		if v, err = s.AsLlamaCpp(v, levels); err != nil {
+			return nil, false, err
+		}
+		rounded = slices.ContainsFunc(slices.Collect(maps.Values(v)), func(r model.Replacement) bool { return r.Inputs != nil })
+	}
+	v, err = in.cached(ctx, s, v)
+	return v, rounded, err
+}
+
 // windows returns the windows of the text to score the model on, and what a person should know
 // about them.
-func (in Input) windows(s *evaluator.Slot) (w corpus.Windows, note string, err error) {
+func (in Input) windows(ck *model.Checkpoint) (w corpus.Windows, note string, err error) {
 	if in.own.Len() > 0 {
 		return in.own, "", nil
 	}
 	var text corpus.Source
 	if in.Part != jobs.PartHeldOut {
 		if text, err = corpus.ReadFirst(in.Text, in.SeqLen*in.MaxWindows); err == nil {
-			w, err = windowsOf(text, s, in.SeqLen, in.MaxWindows)
+			w, err = windowsOf(text, ck, in.SeqLen, in.MaxWindows)
 		}
-	} else if w, text, err = readWindows(in.Text, s, in.SeqLen, 4*in.MaxWindows); err == nil {
+	} else if w, text, err = readWindows(in.Text, ck, in.SeqLen, 4*in.MaxWindows); err == nil {
 		if w = w.HeldOut(); w.Len() == 0 {
 			err = fault.Job("--part %s: text %s gives less than 4 windows, and every fourth is held out", in.Part, text.Name)
 		}
 	}
 	if err == nil {
-		note, err = text.JoinedPlainly(s.Checkpoint)
+		note, err = text.JoinedPlainly(ck)
 	}
 	return w, note, err
 }

@@ -3,13 +3,11 @@ package score
 import (
 	"cmp"
 	"context"
-	"errors"
 
-	"github.com/paretopress/paretopress/evalworker/evaluator"
-	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -18,41 +16,27 @@ import (
 // the same held-out windows, and with the same rounding of inputs, or none.
 // A file of another model gives an error that matches [fault.ErrJob].
 func Beside(ctx context.Context, h *host.Host, folder, path string, report payload.Reporter) (out Result, err error) {
-	r, err := rundir.Open(folder)
+	in, err := LikeRun(folder)
 	if err != nil {
 		return out, err
 	}
-	in := Input{Model: path, Teacher: cmp.Or(r.Job.Teacher, r.Job.Model), Numerics: r.Prepared.Numerics, SeqLen: r.Prepared.SeqLen, asLlamaCpp: r.Prepared.AsLlamaCpp}
-	if in.own, err = r.FinalWindows(); err != nil {
-		return out, err
-	}
-	file, err := model.OpenAny(path)
+	in.Model = path
+	return Model(ctx, h, in, report)
+}
+
+// LikeRun returns the input with which [Files] scores a text as [Beside] does. Setting its
+// Evaluator changes only what answers the tasks.
+func LikeRun(dir string) (Input, error) {
+	r, err := rundir.Open(dir)
 	if err != nil {
-		return out, fault.Mark(fault.ErrJob, err)
+		return Input{}, err
 	}
-	defer func() { err = errors.Join(err, file.Close()) }()
-	if evaluator.InEngine(file.Config()) {
-		return Model(ctx, h, in, report)
+	in := Input{
+		Teacher: cmp.Or(r.Job.Teacher, r.Job.Model), Numerics: r.Prepared.Numerics, SeqLen: r.Prepared.SeqLen,
+		Part: jobs.PartHeldOut, asLlamaCpp: r.Prepared.AsLlamaCpp,
 	}
-	if out, err := acrossVocabularies(ctx, h, in, report); !errors.Is(err, errSameVocabulary) {
-		return out, err
-	}
-	s, err := h.Acquire(ctx, evaluator.Key{Ref: in.Teacher, Numerics: evaluator.MustParseNumerics(in.Numerics), Evaluator: llama.Name})
-	if err != nil {
-		return out, err
-	}
-	defer h.Pool.Release(s)
-	weights, err := matricesOf(file, path, s.Checkpoint)
-	if err != nil {
-		return out, err
-	}
-	score, err := Windows(ctx, h, s, in.own, weights, true, report)
-	if err != nil {
-		return out, err
-	}
-	out = Result{Bytes: file.FileBytes(), FileBytes: file.FileBytes(), Evaluator: s.Computes()}
-	out.setText(score, true)
-	return out, nil
+	in.own, err = r.FinalWindows()
+	return in, err
 }
 
 // matricesOf returns the variant of a model that has the matrices of a file.

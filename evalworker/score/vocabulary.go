@@ -13,7 +13,6 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/vocab"
 	"github.com/paretopress/paretopress/model"
-	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // errSameVocabulary means that neither of two models is a pruned version of the other.
@@ -37,7 +36,7 @@ func withModels(ctx context.Context, o evaluator.Options, first, second string, 
 
 // acrossVocabularies scores a model against a teacher if one of the two has a pruned vocabulary.
 // A temporary copy with the same tokens takes the place of the other one.
-func acrossVocabularies(ctx context.Context, h *host.Host, in Input, report payload.Reporter) (out Result, err error) {
+func acrossVocabularies(ctx context.Context, h *host.Host, in Input, score func(*host.Host, Input) (Result, error)) (out Result, err error) {
 	err = withModels(ctx, h.Options, in.Teacher, in.Model, func(teacher, file *model.Checkpoint) (err error) {
 		cut, replaced := vocab.Cut{Model: teacher, Kept: vocab.Match(teacher, file)}, &in.Teacher
 		if cut.Kept != nil {
@@ -54,7 +53,7 @@ func acrossVocabularies(ctx context.Context, h *host.Host, in Input, report payl
 		return cut.Temporary(ctx, "pruned", func(path string) (err error) {
 			*replaced = path
 			own := host.New(h.Options) // The caller's pool would keep the copy open.
-			out, err = Model(ctx, own, in, report)
+			out, err = score(own, in)
 			out.FileBytes = file.FileBytes()
 			return errors.Join(err, own.Close())
 		})
@@ -91,8 +90,7 @@ func VocabularyLoss(ctx context.Context, o evaluator.Options, by, original, prun
 	err = withModels(ctx, o, original, pruned, func(original, pruned *model.Checkpoint) (err error) {
 		rt := evaluator.EngineRuntime(o)
 		if o.Llama != nil && (by == llama.Name || !evaluator.InEngine(original.Config())) {
-			libraries := llama.Options{Folder: o.Llama.Folder, Getenv: o.Llama.Getenv}
-			if rt, err = llama.NewRuntime(ctx, libraries, o.WithDefaults().Threads); err != nil {
+			if rt, err = newLlamaRuntime(ctx, o); err != nil {
 				return err
 			}
 		}

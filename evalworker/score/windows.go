@@ -44,11 +44,17 @@ func AddPositions(s *rundir.Score, o evaluator.Outcome) {
 // teacher, on as many windows at a time as the cache can hold its predictions for.
 func Windows(ctx context.Context, h *host.Host, s *evaluator.Slot, windows corpus.Windows, c model.Variant, kl bool, report payload.Reporter) (rundir.Score, error) {
 	var score rundir.Score
+	err := addScores(ctx, &score, s, windows, c, kl, report)
+	return score, err
+}
+
+// addScores is like [Windows], but adds to the scores of earlier windows.
+func addScores(ctx context.Context, score *rundir.Score, s *evaluator.Slot, windows corpus.Windows, c model.Variant, kl bool, report payload.Reporter) error {
 	if windows.Counted != nil {
 		scores, took, err := training.Score(ctx, s, windows, c, kl, report)
-		AddWindows(&score, scores)
-		score.Seconds = took.Seconds()
-		return score, err
+		AddWindows(score, scores)
+		score.Seconds += took.Seconds()
+		return err
 	}
 	n := windows.Len()
 	if kl {
@@ -58,10 +64,10 @@ func Windows(ctx context.Context, h *host.Host, s *evaluator.Slot, windows corpu
 	for chunk := range slices.Chunk(windows.Tokens, n) {
 		var teacher evaluator.Teacher
 		if kl {
-			progress.Note = "dense model"
+			progress.Note = originalNote
 			var err error
 			if teacher, err = s.Teacher(ctx, chunk, func() { report(progress) }); err != nil {
-				return score, err
+				return err
 			}
 		}
 		progress.Note = ""
@@ -75,33 +81,33 @@ func Windows(ctx context.Context, h *host.Host, s *evaluator.Slot, windows corpu
 			err = outcomes[0].Err
 		}
 		if err != nil {
-			return score, err
+			return err
 		}
 		score.Seconds += elapsed().Seconds()
-		AddWindows(&score, outcomes[0].Windows)
+		AddWindows(score, outcomes[0].Windows)
 		if kl {
-			AddPositions(&score, outcomes[0])
+			AddPositions(score, outcomes[0])
 		}
 	}
-	return score, nil
+	return nil
 }
 
 // readWindows returns the windows of a text that a model is scored on, of a file of instructions
 // their answers as [training.ReadAnswers] does. limit, if not 0, is their maximum number.
-func readWindows(name string, s *evaluator.Slot, seqLen, limit int) (w corpus.Windows, text corpus.Source, err error) {
+func readWindows(name string, ck *model.Checkpoint, seqLen, limit int) (w corpus.Windows, text corpus.Source, err error) {
 	if text, err = corpus.Read(name, ""); err != nil {
 		return w, text, err
 	}
-	w, err = windowsOf(text, s, seqLen, limit)
+	w, err = windowsOf(text, ck, seqLen, limit)
 	return w, text, err
 }
 
 // windowsOf is readWindows for a text that was read.
-func windowsOf(text corpus.Source, s *evaluator.Slot, seqLen, limit int) (corpus.Windows, error) {
+func windowsOf(text corpus.Source, ck *model.Checkpoint, seqLen, limit int) (corpus.Windows, error) {
 	if text.JSON() {
-		return training.ReadAnswers(text, s.Checkpoint, s.Config().Within(seqLen), limit)
+		return training.ReadAnswers(text, ck, ck.Config().Within(seqLen), limit)
 	}
-	return text.Cut(s.Checkpoint, seqLen, limit)
+	return text.Cut(ck, seqLen, limit)
 }
 
 // Tokens returns the tokens of a text that is read as eval and run read it, without tokens at its

@@ -113,7 +113,11 @@ func (a *arguments) addFile(s *session, command string) error {
 func (a *arguments) expandHome(home string) error {
 	for _, name := range resolve.PathKeys {
 		value, typed := a.values[name]
-		if f := a.flags.Lookup(name); f != nil && !typed {
+		f := a.flags.Lookup(name)
+		if f != nil && f.Value.Type() == "stringArray" {
+			continue // Another value would lengthen the list, so the command expands these paths.
+		}
+		if f != nil && !typed {
 			value = f.DefValue // which may be from the environment
 		}
 		if path, err := resolve.AtHome(name, value, home); err != nil {

@@ -56,7 +56,7 @@ func TestChecked(t *testing.T) {
 	object(t, env, "export", "--model", mute, "--text", text, "--seq-len", "64", "--out", theirs)
 	has(call(t, env, "check", theirs, "--teacher", original, "--prompts", prompts), exitFailed,
 		"theirs.gguf has a broken chat template", `prompt line 1: "What is light?"`, "as good as the original here")
-	has(call(t, env, "report", run, theirs, "--quick"), exitOK, "theirs.gguf is as good as the original here. It is closer to the original than the run's")
+	has(call(t, env, "report", run, theirs, "--quick"), exitOK, "SAME TOP TOKEN", "smaller) compared with theirs.gguf")
 	if page, _ := os.ReadFile(filepath.Join(run, "report.html")); !strings.Contains(string(page), `"name":"theirs.gguf"`) {
 		t.Error("the report lacks the other file")
 	}
@@ -68,7 +68,7 @@ func TestChecked(t *testing.T) {
 	cut := write(filepath.Join(dir, "cut.gguf"), string(whole[:len(whole)/2]))
 	has(call(t, env, "check", run, cut, "--prompts", prompts, "--max-tokens", "8", "--max-kl", "1e-9", "--json"), exitFailed,
 		`"kind": "broken"`, "is too far from the original", "to tell worse answers from chance")
-	if r := call(t, env, "report", run, theirs, cut, "--quick"); r.code != exitFailed || strings.Contains(r.err, "file 1") {
+	if r := call(t, env, "report", run, theirs, cut, "--quick"); r.code != exitFailed || strings.Contains(r.err, "windows") {
 		t.Errorf("a cut file is not refused at once: exit code %d, %s", r.code, r.err)
 	}
 
@@ -79,7 +79,7 @@ func TestChecked(t *testing.T) {
 		"with --prompts":                {"check", run, prompts},
 		"none.gguf":                     {"check", "none.gguf", "--teacher", original},
 		"neither a run directory":       {"check", "none"},
-		"compare GGUF files with a run": {"report", theirs},
+		"their original with --teacher": {"report", theirs},
 	} {
 		has(call(t, env, args...), exitUsage, want)
 	}

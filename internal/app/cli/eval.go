@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -12,6 +13,8 @@ import (
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/score"
 	questions "github.com/paretopress/paretopress/evalworker/task"
+	"github.com/paretopress/paretopress/internal/app/catalog"
+	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -21,13 +24,20 @@ import (
 )
 
 func (s *session) evalCommand() *cobra.Command {
-	in, stdin := score.Input{}, false
+	var c comparing
+	var plot string
+	var stdin bool
+	in := &c.Input
 	cmd := &cobra.Command{
-		Use:   "eval [MODEL | RUN [POINT]]",
-		Short: "Measure a model's perplexity, KL divergence or accuracy on a task",
+		Use:   "eval [MODEL… | RUN [POINT]]",
+		Short: "Measure a model's perplexity, KL divergence or task accuracy, or compare several files",
 		Long: `Eval measures a model's loss (negative log-likelihood) on an evaluation text. The text is split into
 non-overlapping windows of --seq-len tokens, and every token except the first of each window is scored. For
 instruction data, only the answers are scored.
+
+With several GGUF files or MLX models and --teacher, eval compares them with their original in one table: size,
+KL divergence, same top token and accuracy on each --task. It also says which differences between the files are
+larger than the noise. Task scores are saved in the data directory, so a repeated command reuses them.
 
 With --config, eval compresses the model first and also measures the KL divergence from the original. The
 configuration file has one line "module: level" for each compressed module. A level is a way to compress a
@@ -40,45 +50,34 @@ With --task, eval also measures accuracy on multiple-choice questions. Each line
 object with the keys question, choices, answer (a zero-based index, a letter or the text of a choice) and
 optionally context. The formats of ARC, HellaSwag, MMLU, MMLU-Pro, TruthfulQA, BoolQ, RACE and other
 datasets also work.`,
-		Args: runAndPoint,
+		Example: `  paretopress eval model.gguf --text corpus.txt
+  paretopress eval ours.gguf theirs.gguf --teacher original.gguf --task arc_easy.jsonl --plot compare.svg`,
+		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			args, err := s.subject(cmd, args, &in.Model)
-			if err != nil {
-				return err
+			c.fixedSeqLen, c.tasks = cmd.Flags().Changed("seq-len"), slices.Compact(c.tasks)
+			several := len(args) > 2 || len(args) == 2 && (isModelFile(args[1]) || c.Teacher != "" && !s.isRun(args[0]))
+			if several || len(c.tasks) > 1 || plot != "" {
+				return s.evalFiles(cmd, args, c, plot)
 			}
-			if stdin {
-				return s.evalStdin(cmd, args)
-			}
-			if len(args) == 0 {
-				return s.eval(cmd.Context(), in, !cmd.Flags().Changed("seq-len"))
-			}
-			folder, err := s.pointOf(cmd, args, "teacher", "seq-len")
-			if err != nil {
-				return err
-			}
-			if !cmd.Flags().Changed("numerics") {
-				in.Numerics = "" // the run's
-			}
-			if in, err = score.OfRun(folder, args[1], in); err != nil {
-				return err
-			}
-			return s.launcher.WithLevels(cmd.Context(), folder, args[1], func() error { return s.eval(cmd.Context(), in, false) })
+			return s.evalOne(cmd, args, c, stdin)
 		},
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.StringVar(&in.Model, "model", jobs.Builtin, modelUsage)
-	f.StringVar(&in.Teacher, "teacher", "", "reference `model` for the KL divergence, such as the original of a "+
+	f.StringVar(&in.Teacher, "teacher", "", "reference `model` for the KL divergence and the answers, such as the original of a "+
 		"fine-tuned or compressed model (default: the input model itself)")
 	f.StringVar(&in.Text, "text", "", "`files` with evaluation text as for run --text, or with instruction data as "+
-		"JSON or a table (default: the text of the built-in model, or none with --task)")
-	f.StringVar(&in.Task, "task", "", "`file` of multiple-choice questions, or "+questions.Builtin+" for 120 easy questions")
+		"JSON or a table (default: with --teacher, 16 held-out windows of the built-in general text; "+
+		"otherwise the text of the built-in model, or none with --task)")
+	f.StringArrayVar(&c.tasks, "task", nil, tasksUsage)
+	f.StringVar(&plot, "plot", "", "plot the comparison with --teacher in this .svg, .pdf or .png `file`")
 	f.StringVar(&in.Config, "config", "", "configuration `file` with one \"module: level\" line for each module to "+
 		"compress (default: leave the model unchanged)")
 	f.StringVar(&in.Bank, "bank", "", "`bank` that holds the calibrated or imported levels of --config, given as a "+
 		"directory or as a name from bank ls")
 	f.StringVar(&in.Delta, "delta", "", "delta `file` written by finetune, to merge into the model")
-	f.IntVar(&in.SeqLen, "seq-len", 512, "length in tokens of the windows that the text is split into")
+	f.IntVar(&in.SeqLen, "seq-len", defaultSeqLen, "length in tokens of the windows that the text is split into")
 	f.StringVar(&in.Part, "part", jobs.PartAll, "part of the text to evaluate: all, or held-out (every fourth "+
 		"window, which is what run and finetune report on)")
 	f.IntVar(&in.MaxWindows, "max-seqs", 0, "maximum number of text windows to use (default: all)")
@@ -97,6 +96,70 @@ datasets also work.`,
 	s.llamaFlag(f)
 	s.limitFlags(f)
 	return cmd
+}
+
+func (s *session) isRun(name string) bool {
+	_, err := s.catalog.FindJob(name, catalog.Run.Name)
+	return err == nil && !isModelFile(name)
+}
+
+// evalFiles compares the models that the arguments name with their original.
+func (s *session) evalFiles(cmd *cobra.Command, args []string, c comparing, plot string) error {
+	if i := slices.IndexFunc(args, s.isRun); i >= 0 {
+		return fault.Usage("eval takes a run with at most one point and one task; "+
+			"to compare or plot its files, use: paretopress report %s [FILE…] [--task FILE]", args[i])
+	}
+	if cmd.Flags().Changed("model") {
+		args = append([]string{c.Model}, args...)
+	}
+	c.Model = ""
+	switch {
+	case anyChanged(cmd.Flags(), "config", "bank", "delta", "stdin"):
+		return fault.Usage("a comparison takes stored models, without --config, --bank, --delta or --stdin; " +
+			"use paretopress export to write such a model first")
+	case c.Teacher == "" || len(args) == 0:
+		return fault.Usage("several models, several tasks and --plot need files and their original: " +
+			"paretopress eval FILE… --teacher ORIGINAL")
+	}
+	if err := checkFigure("plot", plot); err != nil {
+		return err
+	}
+	return s.compareAndWrite(cmd.Context(), c, args, reportFiles{plot: plot})
+}
+
+// evalOne scores one model or one point of a run.
+func (s *session) evalOne(cmd *cobra.Command, args []string, c comparing, stdin bool) error {
+	args, err := s.subject(cmd, args, &c.Model)
+	if err != nil {
+		return err
+	}
+	if stdin {
+		return s.evalStdin(cmd, args)
+	}
+	if len(c.tasks) > 0 {
+		if c.Task, err = resolve.AtHome("task", c.tasks[0], s.catalog.Home()); err != nil {
+			return err
+		}
+	}
+	if len(args) == 0 {
+		if c.Teacher != "" && c.Model != jobs.Builtin && c.lacksText() {
+			c.setDefaultText()
+			s.Say("note    the evaluation text is %s; use --text for your own", c.textName())
+		}
+		return s.eval(cmd.Context(), c.Input, !c.fixedSeqLen)
+	}
+	folder, err := s.pointOf(cmd, args, "teacher", "seq-len")
+	if err != nil {
+		return err
+	}
+	if !cmd.Flags().Changed("numerics") {
+		c.Numerics = "" // the run's
+	}
+	in, err := score.OfRun(folder, args[1], c.Input)
+	if err != nil {
+		return err
+	}
+	return s.launcher.WithLevels(cmd.Context(), folder, args[1], func() error { return s.eval(cmd.Context(), in, false) })
 }
 
 // evalStdin scores the candidates of a run that standard input names.
@@ -118,11 +181,11 @@ type evalReport struct {
 	*textReport // nil without a text
 
 	Task          *front.TaskScore `json:"task,omitempty"`
-	DenseTask     *front.TaskScore `json:"dense_task,omitempty"` // of the dense model, with --config or --delta
+	DenseTask     *front.TaskScore `json:"dense_task,omitempty"` // of the dense model with --config or --delta, or else of --teacher
 	Flips         *questions.Flips `json:"flips,omitempty"`      // beside the dense model
 	Bytes         int64            `json:"bytes"`
 	BitsPerWeight float64          `json:"bits_per_weight,omitempty"` // of the linear modules; only with levels or a delta
-	PeakRSSBytes  int64            `json:"peak_rss_bytes"`
+	PeakRSSBytes  int64            `json:"peak_rss_bytes,omitempty"`
 	Kernel        string           `json:"kernel"`
 	RoundedInputs bool             `json:"rounded_inputs,omitempty"` // as llama.cpp does on a CPU
 
@@ -134,12 +197,12 @@ type textReport struct {
 	Tokens int64    `json:"tokens"`
 	NLL    float64  `json:"nll"`
 	PPL    float64  `json:"ppl"`
-	NLLErr float64  `json:"nll_stderr"`
+	NLLErr float64  `json:"nll_stderr,omitempty"` // A single window has no standard error.
 	KL     *float64 `json:"kl,omitempty"`
 	KLErr  *float64 `json:"kl_stderr,omitempty"`
 	*objective.PerToken
-	Seconds    float64 `json:"seconds"`
-	TokensPerS float64 `json:"tokens_per_s"`
+	Seconds    float64 `json:"seconds,omitempty"`
+	TokensPerS float64 `json:"tokens_per_s,omitempty"`
 }
 
 // eval scores a model. With shorten, windows are no longer than the model's context.
@@ -166,13 +229,16 @@ func (s *session) eval(ctx context.Context, in score.Input, shorten bool) error 
 	if in.Config == "" && in.Delta == "" { // not what it would take in 16 bits
 		r.Bytes, r.BitsPerWeight = res.FileBytes, 0
 	}
-	if in.Text != "" || in.Task == "" {
+	if res.Windows > 0 {
 		r.textReport = &textReport{Tokens: res.Tokens, NLL: res.NLL.Value, PPL: math.Exp(res.NLL.Value), NLLErr: res.NLL.Error, Seconds: res.Seconds}
 		if res.Seconds > 0 {
 			r.TokensPerS = float64(res.Tokens) / res.Seconds
 		}
 		if res.KL != nil {
-			r.KL, r.KLErr, r.PerToken = &res.KL.Value, &res.KL.Error, res.PerToken
+			r.KL, r.PerToken = &res.KL.Value, res.PerToken
+		}
+		if res.KL != nil && res.Windows > 1 {
+			r.KLErr = &res.KL.Error
 		}
 	}
 	if dense := cmp.Or(res.Dense, res.Task); dense != nil && dense.AtChance() {
@@ -193,7 +259,8 @@ func (s *session) printEval(r evalReport, teacher string) error {
 			if closeness != objective.Closeness(*r.KL) {
 				closeness += ", counting the removed tokens"
 			}
-			s.Printf("kl      %s nats per token from %s: %s\n", ui.WithError(*r.KL, *r.KLErr), teacher, closeness)
+			stderr := cmp.Or(r.KLErr, new(0.0))
+			s.Printf("kl      %s nats per token from %s: %s\n", ui.WithError(*r.KL, *stderr), teacher, closeness)
 			if r.PerToken != nil {
 				s.Printf("        %s\n", ui.PerToken(*r.PerToken))
 			}

@@ -63,6 +63,32 @@ func writeOutputs(all ...outFile) (names []string, failed error) {
 // writeReport writes a page, a plot or a table to the path that a flag names. It replaces only what
 // this program wrote before.
 func writeReport(flag, path string, data []byte) error {
+	if err := checkReplaces(flag, path, data); err != nil {
+		return err
+	}
+	return durable.Write(path, data)
+}
+
+// checkOutputs returns the error that [writeOutputs] would give for a file that it may not replace.
+// The outputs need not have their final content yet.
+func checkOutputs(all []outFile) error {
+	for _, o := range all {
+		if o.name == "" {
+			continue
+		}
+		var b bytes.Buffer
+		if err := o.write(&b); err != nil {
+			return err
+		}
+		if err := checkReplaces(o.flag, o.name, b.Bytes()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkReplaces returns an error if path holds anything but an earlier file of the kind of data.
+func checkReplaces(flag, path string, data []byte) error {
 	old, err := readHead(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -71,7 +97,7 @@ func writeReport(flag, path string, data []byte) error {
 	case len(old) > 0 && !replaces(data, old):
 		return fault.Usage("%s: %s is not a file that this command wrote: choose another name, or remove it first", flag, path)
 	}
-	return durable.Write(path, data)
+	return nil
 }
 
 // readHead returns the first bytes of a file.

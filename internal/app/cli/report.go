@@ -11,6 +11,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/internal/app/ui"
+	"github.com/paretopress/paretopress/internal/compare"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/report"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -75,8 +76,9 @@ func (s *session) reportCommand() *cobra.Command {
 	var to reportFiles
 	var quick bool
 	var point string
+	var c comparing
 	cmd := &cobra.Command{
-		Use:   "report RUN… [FILE.gguf…]",
+		Use:   "report [RUN…] [FILE…]",
 		Short: "Write the results of runs as an HTML report, plots or a CSV table",
 		Long: `Report writes a self-contained HTML page. It plots size against quality for the models that the runs found
 and for their baselines. It also shows how each matrix is compressed, its estimated KL cost, the progress of
@@ -88,13 +90,18 @@ lists them too. Use --plot and --map for printable figures, and --csv for a tabl
 
 To compare with other quantizations of the same model, add their GGUF files or checkpoints, either local or
 on the Hugging Face Hub (hf:owner/name/file.gguf). They are evaluated in the same way as the first run's
-models, and labeled in the plot.`,
+models, and labeled in the plot. A table compares them with the run's files by size, KL divergence, same top token
+and accuracy on each --task. With --task, --plot draws all of these measures. To compare files without a run, name
+their original with --teacher.`,
 		Example: `  paretopress report my-run
   paretopress report my-run theirs-Q4_K_M.gguf hf:owner/name-GGUF/name-IQ4_XS.gguf
+  paretopress report ours.gguf theirs.gguf --teacher original.gguf --task arc_easy.jsonl
   paretopress report run-a run-b --out compared.html
   paretopress report my-run --plot front.pdf --map layers.pdf --csv evaluations.csv`,
 		Args: someArgs("the IDs or directories of runs"),
-		RunE: func(cmd *cobra.Command, args []string) error { return s.report(cmd.Context(), args, to, point, quick) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return s.report(cmd.Context(), args, to, c, point, quick)
+		},
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
@@ -108,6 +115,13 @@ models, and labeled in the plot.`,
 	f.StringVar(&to.svg, "svg", "", "like --plot, but write SVG if the `file` name has no known image extension")
 	f.StringVar(&to.csv, "csv", "", "write all evaluations to this CSV `file`")
 	f.BoolVar(&quick, "quick", false, "do not measure the baselines that the run skipped")
+	f.StringArrayVar(&c.tasks, "task", nil, tasksUsage)
+	f.StringVar(&c.Teacher, "teacher", "", "original `model` of the files, for a report without a run")
+	f.StringVar(&c.Text, "text", "", "`files` with evaluation text, for a report without a run "+
+		"(default: 16 held-out windows of the built-in general text)")
+	f.IntVar(&c.MaxWindows, "max-seqs", 0, "maximum number of windows of --text to use (default: all)")
+	f.StringVar(&c.Evaluator, "evaluator", "", "`runtime` for the compared files, engine or llama; with a run, it "+
+		"applies only to --task (default: engine, or llama for models that the engine does not support)")
 	s.llamaFlag(f)
 	s.limitFlags(f)
 	return cmd
@@ -126,11 +140,21 @@ func idOfPoint(folder, point string) (string, error) {
 	return m.ID, nil
 }
 
-func (s *session) report(ctx context.Context, names []string, to reportFiles, point string, quick bool) error {
+func (s *session) report(ctx context.Context, names []string, to reportFiles, c comparing, point string, quick bool) error {
 	if err := cmp.Or(checkFigure("plot", to.plot), checkFigure("map", to.layers)); err != nil {
 		return err
 	}
+	if c.Teacher != "" && !slices.ContainsFunc(names, s.isRun) {
+		return s.reportWithoutRun(ctx, names, to, c, point)
+	}
+	if c.Teacher != "" || c.Text != "" || c.MaxWindows != 0 {
+		return fault.Usage("--teacher, --text and --max-seqs are for a report without a run: " +
+			"paretopress report FILE… --teacher ORIGINAL")
+	}
 	if at, ok := s.findTask(names[0]); ok && len(names) == 1 {
+		if len(c.tasks) > 0 {
+			return fault.BadSetting("task", "the report of a task model shows its own examples; use: paretopress eval FILE --task FILE")
+		}
 		return s.taskReport(at, to, point)
 	}
 	if !slices.ContainsFunc(names, func(name string) bool { return !isModelFile(name) }) {
@@ -138,18 +162,24 @@ func (s *session) report(ctx context.Context, names []string, to reportFiles, po
 	}
 	refs := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isModelFile(name) })
 	if names = slices.DeleteFunc(names, isModelFile); len(names) == 0 {
-		return fault.Usage("a report can only compare GGUF files with a run: name a run too, or compare the files " +
-			"with: paretopress check FILE… --teacher ORIGINAL")
+		return fault.Usage("to compare files, name their original with --teacher, or name a run too")
 	}
 	if to == (reportFiles{}) && len(names) > 1 {
 		return fault.BadSetting("out", "a report of several runs needs an output file name")
 	}
 	var runs []report.Run
 	var others []report.Model
+	var compared *compare.Result
+	var scored []compare.Scored
 	for _, name := range names {
 		folder, err := s.catalog.FindRun(name)
 		if err != nil {
 			return err
+		}
+		if len(runs) == 0 && len(refs)+len(c.tasks) > 0 { // first, because a file may be refused
+			if compared, scored, err = s.compareWithRun(ctx, folder, c, refs); err != nil {
+				return err
+			}
 		}
 		if !quick {
 			if err := s.addBaselines(ctx, folder); err != nil {
@@ -166,28 +196,32 @@ func (s *session) report(ctx context.Context, names []string, to reportFiles, po
 		if err != nil {
 			return err
 		}
-		if len(runs) == 0 && len(refs) > 0 {
-			if others, err = s.addOthers(ctx, folder, &run, refs); err != nil {
-				return err
-			}
+		if len(runs) == 0 && compared != nil {
+			run.Compared = new(compared.Page())
+			others = addCompared(&run, folder, scored, refs)
 		}
 		runs = append(runs, run)
 		if to == (reportFiles{}) {
 			to.html = results.ReportPath(folder)
 		}
 	}
-	files, err := writeOutputs(to.outputs(writersOf(runs))...)
+	writers := writersOf(runs)
+	if len(c.tasks) > 0 {
+		writers.plot = runs[0].Compared.WritePlot
+	}
+	if compared != nil && !s.JSON {
+		s.printOthers(runs[0], others)
+	}
+	files, err := writeOutputs(to.outputs(writers)...)
 	if err != nil {
 		return err
 	}
 	if s.JSON {
 		return s.PrintJSON(struct {
-			Files  []string       `json:"files"`
-			Others []report.Model `json:"others,omitempty"`
-		}{files, others})
-	}
-	if len(others) > 0 {
-		s.printOthers(runs[0], others)
+			Files      []string        `json:"files"`
+			Others     []report.Model  `json:"others,omitempty"`
+			Comparison *compare.Result `json:"comparison,omitempty"`
+		}{files, others, compared})
 	}
 	for _, name := range files {
 		s.Printf("%s\n", name)

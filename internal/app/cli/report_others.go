@@ -2,22 +2,20 @@ package cli
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/paretopress/paretopress/evalworker/host"
+	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/internal/app/catalog"
-	"github.com/paretopress/paretopress/internal/app/ui"
+	"github.com/paretopress/paretopress/internal/compare"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobdir"
+	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/report"
-	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // isModelFile reports whether an argument of report names a model to be measured, and not a run.
@@ -26,99 +24,92 @@ func isModelFile(name string) bool {
 	return folder || strings.EqualFold(filepath.Ext(name), ".gguf") || strings.HasPrefix(name, "hf:") || strings.Contains(name, "://") && hub.IsRef(hub.Find(name))
 }
 
-// otherNames returns the shortest names that tell some files apart: their last elements, or else what
-// was typed.
-func otherNames(refs []string) []string {
-	names := make([]string, len(refs))
-	for i, ref := range refs {
-		names[i] = filepath.Base(ref)
-		if slices.ContainsFunc(refs, func(other string) bool { return other != ref && filepath.Base(other) == names[i] }) {
-			names[i] = ref
-		}
+// reportWithoutRun writes the comparison that eval prints as a page.
+func (s *session) reportWithoutRun(ctx context.Context, refs []string, to reportFiles, c comparing, point string) error {
+	if to.layers+to.csv+point != "" {
+		return fault.Usage("--map, --csv and --point need a run; use --json for the numbers of a comparison")
 	}
-	return names
+	if to == (reportFiles{}) {
+		to.html = "comparison.html"
+	}
+	c.SeqLen, c.Part, c.Numerics = defaultSeqLen, jobs.PartAll, jobs.NumericsExact
+	return s.compareAndWrite(ctx, c, refs, to)
 }
 
-// addOthers measures files of a run's model as the run measures its own, and adds them to its page.
-// The run's files are measured too if it has stopped before that.
-func (s *session) addOthers(ctx context.Context, folder string, run *report.Run, refs []string) (others []report.Model, err error) {
-	if err := s.resolver.FindModel(ctx, folder, ""); err != nil {
-		return nil, err
+// compareWithRun compares a run's files and other files, on the text as the run measures it.
+func (s *session) compareWithRun(ctx context.Context, dir string, c comparing, refs []string) (*compare.Result, []compare.Scored, error) {
+	run, err := results.ReadPage(dir)
+	if err != nil {
+		return nil, nil, err
 	}
-	files := make([]string, len(refs))
-	for i, ref := range refs { // all of them before the first is measured
-		if _, files[i], err = s.resolver.FetchModel(ctx, ref); err != nil {
-			return nil, err
-		}
-		if _, err := s.resolver.OpenAny(ctx, ref); err != nil {
-			return nil, err
-		}
+	if err := s.resolver.FindModel(ctx, dir, ""); err != nil {
+		return nil, nil, err
 	}
-	h := host.New(s.resolver.Options())
-	defer func() { _ = h.Close() }() // opened for reading only
-	p := s.NewProgress()
-	defer p.Close()
-	measured := 0
-	measure := func(path, name string) (m report.Model, err error) {
-		measured++
-		label := fmt.Sprint("file ", measured)
-		res, err := score.Beside(ctx, h, folder, path, func(now payload.Progress) { p.Report(label, now.Unit, now.Done, now.Total, name) })
-		if bad, ok := errors.AsType[*fault.SettingError](err); ok && bad.Key == "teacher" {
-			return m, fmt.Errorf("%s: it is not a version of the run's model: %s", name, ui.OneLine(bad.Err))
-		} else if err != nil {
-			return m, fmt.Errorf("%s: %s", name, ui.OneLine(err))
-		}
-		p.Finish(label, name)
-		if res.Vocabulary != nil {
-			run.Vocabulary = strings.TrimSpace(fmt.Sprintf("%s For %s, %v.", run.Vocabulary, name, res.Vocabulary))
-		}
-		m = report.Model{Bytes: res.FileBytes, Bits: 16 * float64(res.FileBytes) / float64(run.DenseBytes), PerToken: res.PerToken}
-		m.KL, m.NLL = *res.KL, res.NLL
-		return m, nil
+	in, err := score.LikeRun(dir)
+	if err != nil {
+		return nil, nil, err
 	}
-	for i, name := range otherNames(refs) { // first, since one may be of another model
-		m, err := measure(files[i], name)
-		if err != nil {
-			return nil, ui.OrInterrupted(ctx, err)
-		}
-		m.Name = name
-		others = append(others, m)
-	}
+	in.Evaluator = c.Evaluator
+	c.Input = in
+	var own []string
 	for _, f := range run.Files {
-		if slices.ContainsFunc(run.Models, func(m report.Model) bool { return m.ID == f.ID && !m.Searched }) {
+		path := filepath.Join(dir, f.Path)
+		if !catalog.Exists(path) {
+			s.Say("note    the run's file %s is missing, so the comparison leaves it out", path)
+		} else if !slices.ContainsFunc(slices.Concat(own, refs), func(ref string) bool { return sameFile(ref, path) }) {
+			own = append(own, path)
+		}
+	}
+	if len(own)+len(refs) == 0 {
+		return nil, nil, fault.BadSetting("task", "the run has no files; write one with paretopress export, and name it after the run")
+	}
+	r, scored, err := s.compareFiles(ctx, c, append(own, refs...))
+	return &r, scored, err
+}
+
+// addCompared adds the files that refs name to a run's page, and returns them. It also adds the
+// run's own files if the run stopped before it measured them.
+func addCompared(run *report.Run, dir string, scored []compare.Scored, refs []string) (others []report.Model) {
+	for _, f := range scored {
+		if f.Err != nil {
 			continue
 		}
-		m, err := measure(filepath.Join(folder, f.Path), f.Path)
-		if err != nil {
-			return nil, ui.OrInterrupted(ctx, err)
+		m := report.Model{Bytes: f.FileBytes, Bits: 16 * float64(f.FileBytes) / float64(run.DenseBytes), PerToken: f.PerToken}
+		m.KL, m.NLL = *f.KL, f.NLL
+		for _, own := range run.Files {
+			if sameFile(f.Path, filepath.Join(dir, own.Path)) {
+				addUnmeasured(run, own.ID, m)
+			}
 		}
-		m.ID, m.Answer, m.Closeness = f.ID, true, objective.Closeness(m.KL.Value)
-		run.Models = append(slices.DeleteFunc(run.Models, func(m report.Model) bool { return m.Searched }), m) // scores of another text
+		if slices.Contains(refs, f.Path) {
+			m.Name = f.Name
+			others = append(others, m)
+		}
 	}
 	for i, m := range others {
 		others[i] = run.AddOther(m)
 	}
-	return others, nil
+	return others
 }
 
-// printOthers prints other files beside the files of a run.
+// addUnmeasured adds the scores of a run's own file, unless the run has them. They replace the
+// scores of the search, which are from another text.
+func addUnmeasured(run *report.Run, id string, m report.Model) {
+	if slices.ContainsFunc(run.Models, func(m report.Model) bool { return m.ID == id && !m.Searched }) {
+		return
+	}
+	m.ID, m.Answer, m.Closeness = id, true, objective.Closeness(m.KL.Value)
+	run.Models = append(slices.DeleteFunc(run.Models, func(m report.Model) bool { return m.Searched }), m)
+}
+
+// printOthers prints the comparison of a run's files with other files.
 func (s *session) printOthers(run report.Run, others []report.Model) {
-	var rows [][]string
-	add := func(name string, m report.Model) {
-		rows = append(rows, []string{name, ui.Megabytes(m.Bytes), ui.WithError(m.KL.Value, m.KL.Error), m.Closeness})
-	}
-	for _, f := range run.Files {
-		if at := slices.IndexFunc(run.Models, func(m report.Model) bool { return m.ID == f.ID && m.Kinds == nil }); at >= 0 {
-			add(fmt.Sprintf("%s (%s)", f.Path, f.ID), run.Models[at])
-		}
-	}
-	for _, m := range others {
-		add(m.Name, m)
-	}
-	ui.Table(s.Stdout, []string{"FILE", ">SIZE", ">KL", ""}, rows)
-	s.Printf("KL divergence is in nats per token on the run's held-out text, without activation quantization\n\n")
+	s.printTables(run.Compared.Tables)
 	if run.Vocabulary != "" {
 		s.Printf("%s\n\n", run.Vocabulary)
+	}
+	if len(run.Files) > 0 {
+		return // The tables have compared the files with the run's.
 	}
 	for _, m := range others {
 		if m.Worth != "" {

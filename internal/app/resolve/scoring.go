@@ -4,26 +4,24 @@ import (
 	"cmp"
 	"context"
 	"os"
+	"path/filepath"
 
 	"github.com/paretopress/paretopress/evalworker/score"
 	questions "github.com/paretopress/paretopress/evalworker/task"
+	"github.com/paretopress/paretopress/evalworker/writer"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/filecheck"
+	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
 
 // CompleteScoring checks what is to be scored, and downloads its models. With shorten, windows
 // become no longer than the model's context.
 func (rs *Resolver) CompleteScoring(ctx context.Context, in *score.Input, shorten bool) (err error) {
-	switch {
-	case in.Text == "" && in.Task == "" && in.Model != jobs.Builtin && in.Teacher != jobs.Builtin && !in.HasText():
+	if in.Text == "" && in.Task == "" && in.Model != jobs.Builtin && in.Teacher != jobs.Builtin && !in.HasText() {
 		return fault.Usage("--text, --task: at least one of them is required")
-	case in.Part != jobs.PartAll && in.Part != jobs.PartHeldOut:
-		return fault.BadSetting("part", "%q is neither %s nor %s", in.Part, jobs.PartAll, jobs.PartHeldOut)
-	case in.MaxWindows < 0:
-		return fault.BadSetting("max-seqs", "%d is negative", in.MaxWindows)
 	}
-	if err := cmp.Or(filecheck.CheckEvaluator(in.Evaluator), CheckScoring(*in)); err != nil {
+	if err := rs.completeSettings(in); err != nil {
 		return err
 	}
 	rs.SayTask(in.Task)
@@ -43,6 +41,65 @@ func (rs *Resolver) CompleteScoring(ctx context.Context, in *score.Input, shorte
 		in.SeqLen, err = rs.Within(ctx, in.Model, in.SeqLen)
 	}
 	return err
+}
+
+// completeSettings checks the settings of an evaluation, and says where task scores are saved.
+func (rs *Resolver) completeSettings(in *score.Input) error {
+	switch {
+	case in.Part != jobs.PartAll && in.Part != jobs.PartHeldOut:
+		return fault.BadSetting("part", "%q is neither %s nor %s", in.Part, jobs.PartAll, jobs.PartHeldOut)
+	case in.MaxWindows < 0:
+		return fault.BadSetting("max-seqs", "%d is negative", in.MaxWindows)
+	}
+	if rs.Catalog.Data != "" {
+		in.SavedScores = filepath.Join(rs.Catalog.Data, "scores")
+	}
+	return cmp.Or(filecheck.CheckEvaluator(in.Evaluator), CheckScoring(*in))
+}
+
+// CompleteComparison is like [Resolver.CompleteScoring] for several files and their original.
+func (rs *Resolver) CompleteComparison(ctx context.Context, in *score.FilesInput, shorten bool) error {
+	if err := rs.completeSettings(&in.Input); err != nil {
+		return err
+	}
+	refs := append([]string{in.Teacher}, in.Models...)
+	paths := make([]string, len(refs))
+	for _, remote := range []bool{false, true} { // A mistyped path is reported before any download.
+		for i, ref := range refs {
+			if hub.IsRef(ref) != remote {
+				continue
+			}
+			path, limit, err := rs.fetchCompared(ctx, ref, in.Input)
+			if err != nil {
+				return err
+			}
+			if !shorten && limit < in.SeqLen {
+				return fault.BadSetting("seq-len", "%s has a context of only %d tokens; use at most that", ref, limit)
+			}
+			paths[i], in.SeqLen = path, limit
+		}
+	}
+	in.Teacher, in.Models = paths[0], paths[1:]
+	return nil
+}
+
+// fetchCompared downloads and opens a model of a comparison. It returns its path, and in.SeqLen or
+// the model's context, whichever is shorter.
+func (rs *Resolver) fetchCompared(ctx context.Context, ref string, in score.Input) (path string, seqLen int, err error) {
+	if _, path, err = rs.FetchModel(ctx, ref); err != nil {
+		return "", 0, err
+	}
+	ck, err := rs.OpenAny(ctx, path)
+	if err != nil {
+		return "", 0, err
+	}
+	if adapter := writer.AdapterOf(path); adapter != "" {
+		rs.Say("note    %s is evaluated without its adapter, %s", ref, adapter)
+	}
+	if bits := filecheck.BitsOfModel(ck); ref == in.Teacher && bits < 8 {
+		rs.Say("warning the original, %s, is itself quantized to %.1f bits per weight; use the 16-bit model if you can", ref, bits)
+	}
+	return path, ck.Config().Within(in.SeqLen), rs.checkRotatedFile(ctx, path, in.Evaluator)
 }
 
 // inspectScored refuses a model with a NaN that any text would meet, and says what a score does not
