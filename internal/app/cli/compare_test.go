@@ -50,3 +50,13 @@ func TestCompareRefusesBeforeWork(t *testing.T) {
 		require.NotContains(t, r.err, "windows")
 	}
 }
+
+func TestComparePrunedVocabulary(t *testing.T) {
+	t.Parallel()
+	env, original, pruned := dataEnv(t), modeltest.Multilingual(t, false), filepath.Join(t.TempDir(), "en.gguf")
+	text := []string{"--text", proseFile(t), "--seq-len", "32", "--max-seqs", "2"}
+	object(t, env, append([]string{"export", original, "--languages", "en", "--out", pruned}, text...)...)
+	o := object(t, env, append([]string{"eval", pruned, original, "--teacher", original, "--task", "builtin"}, text...)...)
+	hasKeys(t, o["files"].([]any)[0].(map[string]any), "kl", "vocabulary", "tasks")
+	require.NotContains(t, o["pairs"].([]any)[0], "kl", "KL divergences over different tokens cannot be paired")
+}
