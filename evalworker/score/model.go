@@ -48,6 +48,10 @@ type Input struct {
 	// of a run as the run had them.
 	ExactInputs bool
 
+	// Continuous joins the entries of instruction data and scores all tokens, as a run does, so that
+	// the held-out windows are those of a run. Otherwise each entry is a window.
+	Continuous bool
+
 	// SavedScores is a directory that keeps the task scores of stored models that are compared with a
 	// teacher, so that a repeated call computes only what is missing. If it is empty, none are kept.
 	SavedScores string
@@ -227,19 +231,28 @@ func (in Input) windows(ck *model.Checkpoint) (w corpus.Windows, note string, er
 	if in.own.Len() > 0 {
 		return in.own, "", nil
 	}
-	var text corpus.Source
-	if in.Part != jobs.PartHeldOut {
-		if text, err = corpus.ReadFirst(in.Text, in.SeqLen*in.MaxWindows); err == nil {
-			w, err = windowsOf(text, ck, in.SeqLen, in.MaxWindows)
-		}
-	} else if w, text, err = readWindows(in.Text, ck, in.SeqLen, 4*in.MaxWindows); err == nil {
-		if w = w.HeldOut(); w.Len() == 0 {
-			err = fault.Job("--part %s: text %s gives less than 4 windows, and every fourth is held out", in.Part, text.Name)
+	limit := in.MaxWindows
+	if in.Part == jobs.PartHeldOut {
+		limit *= 4
+	}
+	text, err := corpus.ReadFirst(in.Text, in.SeqLen*limit)
+	if err != nil {
+		return w, "", err
+	}
+	cut := windowsOf
+	if in.Continuous {
+		cut = corpus.Source.Cut
+	}
+	if w, err = cut(text, ck, in.SeqLen, limit); err != nil {
+		return w, "", err
+	}
+	if in.Part == jobs.PartHeldOut {
+		w = w.HeldOut()
+		if w.Len() == 0 {
+			return w, "", fault.Job("--part %s: text %s gives less than 4 windows, and every fourth is held out", in.Part, text.Name)
 		}
 	}
-	if err == nil {
-		note, err = text.JoinedPlainly(ck)
-	}
+	note, err = text.JoinedPlainly(ck)
 	return w, note, err
 }
 

@@ -78,6 +78,9 @@ func (r Result) notes() (notes []string) {
 	if slices.ContainsFunc(r.Files, func(f File) bool { return f.RoundedInputs }) {
 		add("The engine quantized the activations of GGUF files as llama.cpp does on a CPU.")
 	}
+	if slices.ContainsFunc(r.Files, func(f File) bool { return f.KL != nil && f.PerToken == nil }) {
+		add("The engine does not measure the same top token on instruction data; use plain text for that.")
+	}
 	for _, a := range r.Original.Tasks {
 		if a.Task != allTasks && (a.Accuracy.Interval == nil || a.Accuracy.Low <= a.Chance) {
 			add("The original is not clearly above chance on %s, so that task says little about the files.", a.Task)

@@ -42,10 +42,10 @@ func (c *comparing) lacksText() bool {
 	return c.Text == "" && c.Teacher != jobs.Builtin && !c.HasText()
 }
 
-// setDefaultText chooses windows of the general text that no run calibrates on, if there is no text.
+// setDefaultText chooses the windows of the general text that a run holds out, if there is no text.
 func (c *comparing) setDefaultText() {
 	if c.lacksText() {
-		c.Text, c.Part = jobs.GeneralText, jobs.PartHeldOut
+		c.Text, c.Part, c.Continuous = jobs.GeneralText, jobs.PartHeldOut, true
 		c.MaxWindows = cmp.Or(c.MaxWindows, defaultWindows)
 	}
 }
@@ -117,6 +117,7 @@ func (s *session) compareFiles(ctx context.Context, c comparing, refs []string) 
 		return r, nil, err
 	}
 	c.setDefaultText()
+	c.Continuous = jobs.IsGeneralText(c.Text)
 	in := score.FilesInput{Input: c.Input, Models: slices.Clone(refs), Warn: func(text string) { s.Say("warning %s", text) }}
 	for _, t := range tasks {
 		in.Tasks = append(in.Tasks, t.Questions)

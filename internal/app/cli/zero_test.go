@@ -15,7 +15,7 @@ import (
 // TestZero gives every number of every command the value 0. Unless 0 is a value like others, it is
 // refused: nobody who asks for 0 gets the default.
 func TestZero(t *testing.T) {
-	values := []string{"seed", "port", "ui-port", "max-windows", "warmup", "weight-decay", "eval max-seqs", "server workers", "take-over", "older-than"}
+	values := []string{"seed", "port", "ui-port", "max-windows", "warmup", "weight-decay", "eval max-seqs", "report max-seqs", "server workers", "take-over", "older-than"}
 	needs := map[string][]string{"export": {"--model", "builtin", "--out", "x"}, "model sort": {"builtin", "--out", "x"}, "jobs extend": {"x"}, "check": {"x"}, "publish": {"builtin", "--out", filepath.Join(t.TempDir(), "x")}, "model info": {"builtin", "--context", "512"}}
 	checked := 0
 	var walk func(cmd *cobra.Command)
