@@ -78,11 +78,14 @@ func (a Activations) round(x []float32) {
 }
 
 // largest returns the largest magnitude, which is NaN if a number is.
-func largest(x []float32) (most float32) {
+func largest(x []float32) float32 {
+	// Magnitudes are ordered like their bits, with NaN above all. Integers compare much faster.
+	const sign = 1 << 31
+	var most uint32
 	for _, v := range x {
-		most = max(most, float32(math.Abs(float64(v))))
+		most = max(most, math.Float32bits(v)&^sign)
 	}
-	return most
+	return math.Float32frombits(most)
 }
 
 // activationScale returns the scale with which the largest number becomes top.

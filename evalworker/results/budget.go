@@ -42,7 +42,10 @@ func TokenBudget(job jobs.Run, space *search.Space, calibration int, searched in
 		spent += int64(job.HealSteps) * healedTokens
 	}
 	least := int64(leastWork)
-	if job.Target == "" {
+	switch {
+	case job.IsDemo(): // This is enough for the front and a few presets.
+		least = least * 2 / 5
+	case job.Target == "":
 		least *= 2
 	}
 	return max(spent, leastHeldOut, least/max(space.Params(), 1))

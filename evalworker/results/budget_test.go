@@ -11,6 +11,7 @@ import (
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/modeltest"
+	"github.com/paretopress/paretopress/search"
 )
 
 // TestHeldOutShare checks that a run with little text measures all candidates on all of it, and one
@@ -55,5 +56,18 @@ func TestHeldOutShare(t *testing.T) {
 	f.limit(1)
 	if len(f.final.Trials) != 2 || len(f.final.Trials[0].Windows) != jobs.MinWindows {
 		t.Errorf("%d candidates on %d windows remain of a share of nothing", len(f.final.Trials), len(f.final.Trials[0].Windows))
+	}
+}
+
+// The first run's time is bounded by its tokens, which unlike seconds are the same on every machine.
+func TestDemoMeasuresItsFrontOnFewTokens(t *testing.T) {
+	var job jobs.Run
+	job.SetFiles(nil)
+	job.SetNew(false)
+	const builtinParameters, most = 3_600_000, 32_000
+	space := &search.Space{Units: []search.Unit{{Params: builtinParameters}}}
+	least := int64(2 * FrontFinalists * jobs.MinWindows * job.SeqLen) // with as many baselines as points
+	if got := TokenBudget(job, space, job.MaxWindows/2, 0); got < least || got > most {
+		t.Errorf("got a budget of %d tokens, want %d to %d", got, least, most)
 	}
 }

@@ -117,7 +117,7 @@ func (r *Run) OptimizerAfter(n int, part corpus.Windows) (o search.Optimizer, la
 func (r *Run) begin() (search.Optimizer, error) {
 	first, err := r.ReadStep(0)
 	if errors.Is(err, fs.ErrNotExist) {
-		o, err := search.New(r.Job.Method, r.SearchJob())
+		o, err := newOptimizer(r.Job.Method, r.SearchJob())
 		return o, fault.Mark(fault.ErrJob, err)
 	}
 	if err != nil {
@@ -137,7 +137,7 @@ func (r *Run) Restore(s LogEntry) (search.Optimizer, error) {
 
 // Cheapest returns the first answers by the run's table of costs.
 func (r *Run) Cheapest() ([]search.Candidate, error) {
-	o, err := search.New(r.Job.Method, r.SearchJob())
+	o, err := newOptimizer(r.Job.Method, r.SearchJob())
 	if err != nil {
 		return nil, fault.Mark(fault.ErrJob, err)
 	}

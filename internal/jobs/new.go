@@ -47,6 +47,14 @@ func (j *Run) SetNew(fast bool) {
 // Earlier returns the jobs that the same command was in earlier versions, before some of its
 // settings had a default. A run that began as one of them goes on so.
 func (j Run) Earlier() (all []Run) {
+	if j.IsDemo() {
+		was := j
+		was.SeqLen, was.MaxWindows, was.Types = 512, builtinWindows, DefaultTypes(j.Deployable)
+		if j.Budget == j.FirstTokens() {
+			was.Budget = was.FirstTokens()
+		}
+		return append([]Run{was}, was.Earlier()...)
+	}
 	if j.Refine != "" && j.Refine != RefineAuto || j.Fold != "" && j.Fold != FoldAuto || j.Rotate { // which no earlier command had
 		return nil
 	}
@@ -87,21 +95,53 @@ func (j *Subnets) SetSize(whole int64) {
 	set(&j.Size, strconv.FormatInt(int64(0.7*float64(whole)), 10))
 }
 
+// builtinWindows is the number of text windows that GGUF files of the built-in model are made with.
+const builtinWindows = 64
+
+// The settings of the demonstration, which is a run of the built-in model without a size. It shows
+// every step of a run, on so little text that a new user does not have to wait.
+const (
+	demoSize    = "2MB"
+	demoSeqLen  = 128
+	demoWindows = 32
+)
+
+// demoTypes are the types of llama.cpp's best-known presets, so the front and the baselines share
+// their quantized matrices. The types with codebooks would take most of the time.
+var demoTypes = []string{"q6_K", "q5_K", "q4_K", "q3_K", "q2_K"}
+
+// demoKeys are the settings that a demonstration can have. With any other, the usual defaults apply.
+var demoKeys = []string{"model", "name", "seed", "budget", "time", "refine", "numerics", "evaluator", "workers", "bank"}
+
+// IsDemo reports whether the job has the settings of the demonstration.
+func (j Run) IsDemo() bool {
+	return j.Model == Builtin && j.Text == "" && slices.Equal(j.Sizes, []string{demoSize}) &&
+		j.SeqLen == demoSeqLen && j.MaxWindows == demoWindows && slices.Equal(j.Types, demoTypes)
+}
+
 // SetFiles makes files for llama.cpp the result of a new run that nothing else is asked of. given
-// are the keys that the user named, if only to leave them empty. On the builtin model, that shows
-// all of it in less than a minute, always on the same windows. Call it before [Run.SetNew].
+// are the keys that the user named, if only to leave them empty. Call it before [Run.SetNew].
 func (j *Run) SetFiles(given []string) {
 	builtin := j.Model == "" || j.Model == Builtin
-	other := slices.ContainsFunc([]string{"space", "deployable", "bits", "group", "quant-method"}, func(key string) bool { return slices.Contains(given, key) })
-	t, err := search.ParseTarget(j.Target) // an error is for Validate
-	whole := !slices.Contains(given, "target")
-	if !other && err == nil && (whole || t.Kind == search.TargetSize || t.Kind == search.TargetBits) {
-		j.Deployable = DeployableGGUF
-		if whole && builtin && !slices.Contains(given, "write") && j.Memory == "" {
-			j.Sizes = []string{"2MB"}
-		}
+	named := func(keys ...string) bool {
+		return slices.ContainsFunc(keys, func(key string) bool { return slices.Contains(given, key) })
 	}
-	if builtin && j.Deployable == DeployableGGUF && !slices.Contains(given, "max-windows") {
-		j.MaxWindows = 64
+	other := named("space", "deployable", "bits", "group", "quant-method")
+	t, err := search.ParseTarget(j.Target) // an error is for Validate
+	if !other && err == nil && (!named("target") || t.Kind == search.TargetSize || t.Kind == search.TargetBits) {
+		j.Deployable = DeployableGGUF
+	}
+	if !builtin || j.Deployable != DeployableGGUF {
+		return
+	}
+	if !named("max-windows") {
+		j.MaxWindows = builtinWindows
+	}
+	if other || named("target", "write") || j.Memory != "" {
+		return
+	}
+	j.Sizes = []string{demoSize}
+	if !slices.ContainsFunc(given, func(key string) bool { return !slices.Contains(demoKeys, key) }) {
+		j.SeqLen, j.MaxWindows, j.Types = demoSeqLen, demoWindows, slices.Clone(demoTypes)
 	}
 }

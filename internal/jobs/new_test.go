@@ -28,7 +28,8 @@ func TestNewRun(t *testing.T) {
 		windows    int
 		method     string
 	}{
-		{"nothing", Run{}, nil, DeployableGGUF, []string{"2MB"}, 64, QuantCD},
+		{"nothing", Run{}, nil, DeployableGGUF, []string{"2MB"}, 32, QuantCD},
+		{"a window length", Run{SeqLen: 64}, []string{"seq-len"}, DeployableGGUF, []string{"2MB"}, 64, QuantCD},
 		{"a model", Run{Model: "m.gguf"}, []string{"model"}, DeployableGGUF, nil, 0, QuantCD},
 		{"a size", Run{Target: "size=1MB"}, []string{"target"}, DeployableGGUF, nil, 64, QuantCD},
 		{"its text", Run{MaxWindows: 8}, []string{"max-windows"}, DeployableGGUF, []string{"2MB"}, 8, QuantCD},
@@ -60,4 +61,14 @@ func TestNewRun(t *testing.T) {
 	nas.Size = ""
 	nas.SetSize(1000)
 	require.Equal(t, "700", nas.Size)
+}
+
+func TestDemoFindsTheRunOfAnEarlierVersion(t *testing.T) {
+	var demo Run
+	demo.SetFiles(nil)
+	demo.SetNew(false)
+	require.True(t, demo.IsDemo())
+	stored := Run{Deployable: DeployableGGUF, Sizes: []string{"2MB"}, MaxWindows: 64}
+	stored.SetNew(false)
+	require.Subset(t, demo.Earlier(), append(stored.Earlier(), stored))
 }

@@ -49,7 +49,7 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	}
 	rs.SayTemplate(p.Job, ck)
 	rs.SayImportance(p.Job, ck)
-	if p.Job.Model == jobs.Builtin { // a run of which takes a minute or two
+	if p.Job.Model == jobs.Builtin { // Its runs are too short to need a forecast.
 		return nil
 	}
 	if rs.stored() != nil && rs.Site.Elsewhere() { // nobody knows how fast the workers are that there will be
