@@ -150,7 +150,7 @@ func (c Checker) CheckFiles(ctx context.Context, paths []string, cf Options) (Re
 	if err != nil {
 		return r, fmt.Errorf("--teacher: %w", err)
 	}
-	server := drafts.Options{Folder: c.llama().Folder, Getenv: c.llama().Getenv}
+	server := drafts.Options{Folder: c.llama().Folder, Getenv: c.llama().Getenv, Threads: LlamaThreads()}
 	o.Drafter = func(ctx context.Context, path string, prompts [][]int32, tokens int) (drafts.Acceptance, error) {
 		return drafts.Measure(ctx, server, path, prompts, tokens)
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
-	"runtime"
 	"slices"
 
 	"github.com/klauspost/cpuid/v2"
@@ -17,6 +16,7 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	library "github.com/paretopress/paretopress/internal/llama"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/report"
@@ -166,7 +166,7 @@ var UsualModel = model.Config{Arch: "llama", Layers: 16, Hidden: 2048, Heads: 32
 
 // LlamaThreads returns the number of threads that llama.cpp takes by default: one for each core.
 func LlamaThreads() int {
-	return min(runtime.GOMAXPROCS(0), cmp.Or(cpuid.CPU.PhysicalCores, runtime.GOMAXPROCS(0)))
+	return min(machine.Cores(), cmp.Or(cpuid.CPU.PhysicalCores, machine.Cores()))
 }
 
 // TimeFile measures how fast llama.cpp runs a GGUF file here, and returns that also as reports
@@ -197,7 +197,7 @@ func (c Checker) ThreadsFor(ctx context.Context, job jobs.Run) int {
 		return 0
 	}
 	defer watch.Close()
-	if threads, ok := t.ThreadsOn(watch.Table(UsualModel).Device); ok && threads <= runtime.GOMAXPROCS(0) {
+	if threads, ok := t.ThreadsOn(watch.Table(UsualModel).Device); ok && threads <= machine.Cores() {
 		return threads
 	}
 	return 0

@@ -30,6 +30,7 @@ func TestMain(m *testing.M) {
 type child struct {
 	*llama.Process
 	t      *testing.T
+	spare  int    // threads that are requested beyond the first
 	device string // if empty, models are loaded on the CPU
 }
 
@@ -69,7 +70,7 @@ func (c child) load(g *modeltest.GGUF) ([]llama.Weight, error) {
 	if err := os.WriteFile(path, g.Bytes(), 0o644); err != nil {
 		c.t.Fatal(err)
 	}
-	a := llama.LoadArgs{Path: path, Device: c.device, Blocks: -1, Threads: 1, Exact: true, Memory: 1 << 20}
+	a := llama.LoadArgs{Path: path, Device: c.device, Blocks: -1, Threads: 1 + c.spare, Exact: true, Memory: 1 << 20}
 	for _, x := range g.Tensors {
 		a.Names = append(a.Names, x.Name)
 	}

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"syscall"
 	"unsafe"
+
+	"github.com/paretopress/paretopress/internal/machine"
 )
 
 // Server is what a child process does for its parent, one call at a time. Its methods are called by
@@ -95,6 +97,7 @@ func (s *Server) Open(folder string, out *Library) error {
 func (s *Server) Load(a LoadArgs, out *[]Weight) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	a.Threads = max(1, min(a.Threads, machine.Cores())) // see threadLimit
 	s.device = cmp.Or(deviceNamed(a.Device), s.cpu)
 	if a.Device != "" && c.DeviceName(s.device) != a.Device {
 		return fmt.Errorf("llama.cpp has no device %s", a.Device)

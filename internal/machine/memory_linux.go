@@ -36,10 +36,22 @@ func (root kernelFiles) available() (bytes uint64, ok bool) {
 	return 0, false
 }
 
-// groupLimit returns the least limit of memory of the process's control groups, in versions 1 and 2,
-// and of all groups above them. It is [math.MaxUint64] if none has one.
+// groupLimit returns the least limit of memory of the process's control groups. It is
+// [math.MaxUint64] if none has one.
 func (root kernelFiles) groupLimit() uint64 {
-	const v1, v2 = "sys/fs/cgroup/memory", "sys/fs/cgroup"
+	limit := uint64(math.MaxUint64)
+	for _, dir := range root.groups("memory") {
+		for _, name := range []string{"memory.max", "memory.high", "memory.limit_in_bytes"} {
+			limit = min(limit, limitIn(path.Join(dir, name)))
+		}
+	}
+	return limit
+}
+
+// groups returns the directories of the process's control groups for a controller, in versions 1
+// and 2, and of all groups above them. Some of them may not exist.
+func (root kernelFiles) groups(controller string) (dirs []string) {
+	v1, v2 := "sys/fs/cgroup/"+controller, "sys/fs/cgroup"
 	groups := map[string]string{v1: "/", v2: "/"}
 	data, _ := os.ReadFile(path.Join(string(root), "proc/self/cgroup")) // without it, the limits at the root still hold
 	for line := range strings.Lines(string(data)) {
@@ -48,24 +60,21 @@ func (root kernelFiles) groupLimit() uint64 {
 		case len(parts) < 3 || strings.HasPrefix(parts[2], "/.."): // outside of what the container sees
 		case parts[1] == "":
 			groups[v2] = parts[2]
-		case slices.Contains(strings.Split(parts[1], ","), "memory"):
+		case slices.Contains(strings.Split(parts[1], ","), controller):
 			groups[v1] = parts[2]
 		}
 	}
-	limit := uint64(math.MaxUint64)
 	for mount, group := range groups {
 		// A container may see its own group as the root, and be told the name that the machine has for
 		// it: then only the root exists.
 		for group = path.Clean("/" + group); ; group = path.Dir(group) {
-			for _, name := range []string{"memory.max", "memory.high", "memory.limit_in_bytes"} {
-				limit = min(limit, limitIn(path.Join(string(root), mount, group, name)))
-			}
+			dirs = append(dirs, path.Join(string(root), mount, group))
 			if group == "/" {
 				break
 			}
 		}
 	}
-	return limit
+	return dirs
 }
 
 // limitIn returns the limit in a file of a control group, or [math.MaxUint64] if it has none.

@@ -13,6 +13,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/llama"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
 )
@@ -59,7 +60,7 @@ func newRuntime(ctx context.Context, o Options, threads int) (*fileRuntime, erro
 	if err != nil {
 		return nil, err
 	}
-	r := &fileRuntime{child: child, device: pick(child.Library.Devices, o.Device), threads: threads}
+	r := &fileRuntime{child: child, device: pick(child.Library.Devices, o.Device), threads: min(threads, machine.Cores())}
 	if r.device.Name == "" {
 		child.Close()
 		return nil, fmt.Errorf("llama.cpp has no device %s", cmp.Or(o.Device, "to compute on"))
@@ -87,11 +88,11 @@ func (r *fileRuntime) Close() {
 	}
 }
 
-// worthHaving returns the number of threads for a model: at most one for each core and for every
-// 4 MiB. ggml's threads spin while they wait for each other, which on a busy machine makes a tiny
-// model a hundred times slower than a single thread does.
+// worthHaving returns the number of threads for a model: at most one for every 4 MiB. ggml's threads
+// spin while they wait for each other, which on a busy machine makes a tiny model a hundred times
+// slower than a single thread does.
 func worthHaving(threads int, ck *model.Checkpoint) int {
-	return min(threads, runtime.GOMAXPROCS(0), 1+int(ck.FileBytes()>>22))
+	return min(threads, 1+int(ck.FileBytes()>>22))
 }
 
 func (r *fileRuntime) Load(ctx context.Context, ck *model.Checkpoint) (ends []int32, err error) {

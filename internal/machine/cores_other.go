@@ -1,0 +1,7 @@
+//go:build !linux
+
+package machine
+
+import "math"
+
+func cpuQuota() int { return math.MaxInt }
