@@ -22,9 +22,10 @@ const (
 
 // Names in the folder of every job.
 const (
-	ID    = "id"         // of the job and its workflow
-	Store = "store"      // the store that the job was started with
-	Place = "place.json" // the server that it was started on
+	ID      = "id"          // of the job and its workflow
+	Store   = "store"       // the store that the job was started with
+	Place   = "place.json"  // the server that it was started on
+	Threads = "job.threads" // the last value of --threads
 
 	// Files that say why the job is not running. They are empty, but Failed has the error.
 	Interrupted = "interrupted"
@@ -211,6 +212,7 @@ var table = []entry{
 	{name: Killed, in: anyJob, traits: Local},
 	{name: Busy, in: anyJob, traits: Early | Local},
 	{name: Store, in: anyJob, traits: Early | Local},
+	{name: Threads, in: anyJob, traits: Early | Local},
 	{name: Place, in: anyJob, traits: Early | Local},
 	{name: ID, in: anyJob, traits: Early | Replaced},
 	{name: RunJob, in: Run, traits: Early | Replaced | Travels},

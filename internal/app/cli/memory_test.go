@@ -141,7 +141,7 @@ func TestThreads(t *testing.T) {
 	if work, check := s.resolver.Options().Threads, s.resolver.Quiet().ThreadCount(); work != 37 || check != 37 {
 		t.Errorf("%d threads for the work and %d for the check, want 37", work, check)
 	}
-	if got, want := s.resolver.LimitFlags(), " --threads 37 --max-memory 500MB"; got != want {
+	if got, want := s.resolver.LimitFlags(), " --max-memory 500MB"; got != want {
 		t.Errorf("commands are suggested with %q, want %q", got, want)
 	}
 	for _, bad := range []string{"0", "-1", "many"} {

@@ -12,6 +12,7 @@ import (
 	"github.com/paretopress/paretopress/internal/app/catalog"
 	"github.com/paretopress/paretopress/internal/app/devserver"
 	"github.com/paretopress/paretopress/internal/app/devserver/lease"
+	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/workflows"
@@ -56,6 +57,11 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 			return err
 		}
 	}
+	given := ln.Resolver.Threads
+	defer func() { ln.Resolver.Threads = given }() // publish goes on with other jobs
+	if o.Resume || catalog.FailedForGood(p.Folder) {
+		ln.Resolver.RecallThreads(p.Folder)
+	}
 	defer ln.join(p.ID)()
 	b, err := ln.backendFor(ctx, o)
 	ln.first = ""
@@ -91,6 +97,9 @@ func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 		return err
 	}
 	defer release()
+	if err := resolve.SaveThreads(p.Folder, given); err != nil {
+		return err
+	}
 	if p.Exists && catalog.StopReason(p.Folder) != "" {
 		ln.Say("note    continuing the %s from its saved progress", k.Name)
 	}

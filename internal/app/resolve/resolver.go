@@ -57,16 +57,13 @@ func (rs *Resolver) Quiet() *Resolver {
 // ThreadCount returns the number of threads that compute in this process.
 func (rs *Resolver) ThreadCount() int { return cmp.Or(rs.Threads, runtime.GOMAXPROCS(0)) }
 
-// LimitFlags returns --threads and --max-memory as they were given, each after a space, for
-// suggested commands. They belong to a process, so no job keeps them.
-func (rs *Resolver) LimitFlags() (flags string) {
-	if rs.Threads > 0 {
-		flags += fmt.Sprintf(" --threads %d", rs.Threads)
+// LimitFlags returns --max-memory as it was given, after a space, for suggested commands. Unlike
+// --threads, no job remembers it.
+func (rs *Resolver) LimitFlags() string {
+	if rs.Cache.Most <= 0 {
+		return ""
 	}
-	if rs.Cache.Most > 0 {
-		flags += fmt.Sprintf(" --max-memory %dMB", rs.Cache.Most/1e6)
-	}
-	return flags
+	return fmt.Sprintf(" --max-memory %dMB", rs.Cache.Most/1e6)
 }
 
 // here is the [Site] of workers in this process.
