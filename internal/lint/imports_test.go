@@ -148,7 +148,7 @@ var tests = map[string][]string{
 	"cmd/paretopress":            {"internal/store/storetest", "internal/durable", "internal/modeltest"},
 	"internal/store":             {"internal/store/cloud", "internal/store/storetest"},
 	".":                          {"internal/hub/hubtest", "internal/modeltest", "model"},
-	"internal/app/cli":           {".", "internal/builtin", "internal/app/devserver/lease", "internal/hub/hubtest", "internal/llama/llamatest", "internal/modeltest", "internal/packed", "internal/store", "internal/store/cloud", "internal/store/storetest", "model/gguf", "space"},
+	"internal/app/cli":           {"evalworker/runtest", ".", "internal/builtin", "internal/app/devserver/lease", "internal/hub/hubtest", "internal/llama/llamatest", "internal/modeltest", "internal/packed", "internal/store", "internal/store/cloud", "internal/store/storetest", "model/gguf", "space"},
 	"evalworker/evaluator":       {"internal/modeltest"},
 	"evalworker/corpus":          {"internal/modeltest"},
 	"evalworker/drafts":          {"internal/modeltest"},

@@ -24,6 +24,8 @@ type Catalog struct {
 	OnlyData bool
 	// StartAgain lets a job start in a new directory although it is unfinished in another one.
 	StartAgain bool
+	// Current is the job that the command works on, once that is known. A failure names it.
+	Current Location
 }
 
 // MayReuse reports whether a request that names no directory may continue the job in folder.

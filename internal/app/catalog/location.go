@@ -177,6 +177,7 @@ func (cat *Catalog) Locate(k Kind, name string, key []byte, at Where, keyIn func
 		return p, nil
 	}
 	if !row.Done() {
+		cat.Current = Location{ID: p.ID, Folder: earlier, Exists: true}
 		return p, fault.Usage("this job was started in %s; continue it with: %s", earlier, k.ResumeCommand(earlier))
 	}
 	cat.Say("copying the existing results from %s to %s", earlier, p.Folder)

@@ -152,6 +152,7 @@ func (cat *Catalog) Identify(run string) (id, folder string, unknown, err error)
 	}
 	id, err = jobs.ReadID(folder)
 	if err == nil {
+		cat.Current = Location{ID: id, Folder: folder, Exists: true}
 		err = cat.followMove(id, folder)
 	}
 	return id, folder, nil, err

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"runtime/debug"
@@ -74,14 +73,8 @@ func Run(ctx context.Context, o Options) int {
 	}
 	err = s.catalog.ExplainData(err)
 	code := exitCode(ctx, err)
-	switch {
-	case err == nil || errors.Is(err, ui.ErrInterrupted):
-	case code == exitInterrupted:
-		_, _ = fmt.Fprintln(s.Stderr, "paretopress: interrupted")
-	case s.Log != nil:
-		s.Log.Error(ui.OneLine(err))
-	default:
-		s.Say("paretopress: %s", ui.OneLine(err))
+	if err != nil {
+		s.reportFailure(err, code)
 	}
 	return code
 }

@@ -131,6 +131,7 @@ func (s *session) withJob(ctx context.Context, run string, f func(context.Contex
 		if id, missing = s.launcher.LastOfSchedule(ctx, b, id); missing && !s.launcher.Elsewhere() { // otherwise it may be another machine's
 			return unknown
 		}
+		s.catalog.Current.ID = id
 	}
 	return f(ctx, b, id)
 }

@@ -47,7 +47,7 @@ func TestEveryNight(t *testing.T) {
 	write(20000)
 	args := []string{"run", "--resume", "--model", modeltest.Folder(t), "--text", text, "--size", "30kB", "--types", "q8_0,q4_0", "--quant-method", "rtn", "--max-windows", "16", "--seq-len", "64", "--budget", "1000"}
 	first, again := object(t, env, args...), object(t, env, args...)
-	if first["run"] != again["run"] || first["tokens"] != again["tokens"] || again["seconds"].(float64) != 0 {
+	if first["run"] != again["run"] || first["tokens"] != again["tokens"] || again["seconds"] != nil {
 		t.Errorf("the second night did %v, the first %v", again, first)
 	}
 	write(30000)
@@ -111,7 +111,12 @@ func TestFailedRunNamesItsFile(t *testing.T) {
 		return nil
 	}
 	defer func() { durable.InjectFault = nil }()
-	r := call(t, env, "run", "--size", "2MB", "--types", "q8_0,mxfp4,tq2_0", "--quant-method", "rtn", "--max-windows", "16", "--seq-len", "64", "--out", out)
+	r := call(t, env, "run", "--size", "2MB", "--types", "q8_0,mxfp4,tq2_0", "--quant-method", "rtn", "--max-windows", "16", "--seq-len", "64", "--out", out,
+		"--threads", "1", "--json")
+	id, err := jobs.ReadID(out)
+	require.NoError(t, err)
+	require.Contains(t, r.out, fmt.Sprintf(`"run": %q`, id))
+	require.Contains(t, call(t, env, "run", "--resume", "--out", out).err, "threads 1, because")
 	file := filepath.Join(out, "builtin-2MB.gguf")
 	if _, err := os.Stat(file); err != nil || r.code != 1 || !strings.Contains(r.err, "no space left") || !strings.Contains(r.err, "the best file of 2MB so far is "+file) {
 		t.Errorf("%v, %d %s", err, r.code, r.err)

@@ -49,6 +49,7 @@ type Ports struct{ Server, UI int }
 // end and prints the result.
 func (ln *Launcher) Execute(ctx context.Context, o Order, do Steps) error {
 	k, p, workers := o.Kind, o.At, o.Workers
+	ln.Catalog.Current = p
 	if err := cmp.Or(ln.OpenStore(ctx, p.Folder), ln.Team.check()); err != nil {
 		return err
 	}
@@ -234,15 +235,15 @@ func (ln *Launcher) leave(b *Backend, k catalog.Kind, p catalog.Location, quick 
 	resume := k.ResumeCommand(p.Folder)
 	switch {
 	case !b.stays():
-		ln.Say("\nstopping; resume with: %s", resume+ln.again(quick)+ln.Catalog.DataFlag())
+		ln.Say("\njob %s is stopping; resume with: %s", p.ID, resume+ln.again(quick)+ln.Catalog.DataFlag())
 		if err := ln.interrupt(b, p); err != nil {
 			ln.Say("paretopress: %v", err)
 		}
 	case len(ln.Resolver.Commands) > 0:
-		ln.Say("\nthe job is waiting, because no other process runs its --fitness-command; resume with: %s", resume+ln.ServerFlags())
+		ln.Say("\njob %s is waiting, because no other process runs its --fitness-command; resume with: %s", p.ID, resume+ln.ServerFlags())
 	case ln.Remote != nil:
-		ln.Say("\nthe other machines finish their current tasks, and a running worker takes over a run after a "+
-			"few minutes; to continue on this machine instead: %s", resume+ln.again(quick)+ln.ServerFlags())
+		ln.Say("\nthe other machines finish their current tasks, and a running worker takes over job %s after a "+
+			"few minutes; to continue on this machine instead: %s", p.ID, resume+ln.again(quick)+ln.ServerFlags())
 	default:
 		ln.Say("\nthe job continues; watch it with: paretopress jobs watch %s%s", p.ID, ln.ServerFlags())
 	}

@@ -127,6 +127,11 @@ func (p *publication) runSizes(ctx context.Context, batch []string, targets map[
 				"or allow smaller --types if there are any (%s)", least, ui.OneLine(small.Err))
 		}
 	}()
+	defer func() {
+		if err == nil { // A later failure, such as that of an upload, is not this run's.
+			p.Launcher.Catalog.Current = catalog.Location{}
+		}
+	}()
 	var asked []string
 	for _, size := range batch {
 		asked = append(asked, inBytes(targets[size]))

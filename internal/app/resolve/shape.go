@@ -39,6 +39,9 @@ func (sh shape[J]) place(rs *Resolver, name string, job J, at catalog.Where, mod
 	if err == nil {
 		p.Location, err = rs.Catalog.Locate(sh.kind, name, key, at, sh.keyIn, models...)
 	}
+	if p.Exists {
+		rs.Catalog.Current = p.Location
+	}
 	return p, err
 }
 
@@ -64,6 +67,7 @@ func (sh shape[J]) find(rs *Resolver, name string) (Plan[J], error) {
 	if err != nil {
 		return Plan[J]{}, err
 	}
+	rs.Catalog.Current = catalog.Location{ID: id, Folder: folder, Exists: true}
 	return PlanAt(id, folder, sh.read)
 }
 

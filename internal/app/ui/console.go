@@ -26,6 +26,8 @@ type Console struct {
 	Log            *slog.Logger // takes the messages in place of Stderr; may be nil
 	// Watch takes all progress in place of Stderr, from any goroutine; may be nil.
 	Watch func(step string, now payload.Progress)
+
+	printedJSON bool
 }
 
 // ErrInterrupted ends a command that the user stopped. Nothing more is printed for it.
@@ -52,9 +54,13 @@ func (con *Console) PrintJSON(v any) error {
 	if err != nil {
 		return err
 	}
+	con.printedJSON = true
 	_, err = con.Stdout.Write(append(b, '\n'))
 	return err
 }
+
+// PrintedJSON reports whether the command has printed its result as JSON.
+func (con *Console) PrintedJSON() bool { return con.printedJSON }
 
 // OneLine is [fault.OneLine].
 func OneLine(err error) string { return fault.OneLine(err) }
