@@ -1,6 +1,7 @@
 package objective
 
 import (
+	"encoding/json"
 	"fmt"
 	"math"
 )
@@ -12,9 +13,34 @@ type Mean struct {
 	Error float64 `json:"stderr"` // standard error
 }
 
-// Text formats the mean and its error with the given number of decimals.
+// HasError reports whether the standard error was measured, which takes at least two samples. An
+// error of 0 is a measurement only where all samples can be equal: for a divergence or a difference
+// of 0, and for a share of 0 or 1.
+func (m Mean) HasError() bool { return m.Error != 0 || m.Value == 0 || m.Value == 1 }
+
+// MarshalJSON leaves out a standard error that was not measured.
+func (m Mean) MarshalJSON() ([]byte, error) {
+	if !m.HasError() {
+		return json.Marshal(map[string]float64{"value": m.Value})
+	}
+	type plain Mean
+	return json.Marshal(plain(m))
+}
+
+// Text formats the mean and its error, if it has one, with the given number of decimals.
 func (m Mean) Text(decimals int) string {
+	if !m.HasError() {
+		return fmt.Sprintf("%.*f", decimals, m.Value)
+	}
 	return fmt.Sprintf("%.*f ± %.*f", decimals, m.Value, decimals, m.Error)
+}
+
+// SignedText is like [Mean.Text] for a difference, which always has a sign.
+func (m Mean) SignedText(decimals int) string {
+	if math.Signbit(m.Value) {
+		return m.Text(decimals)
+	}
+	return "+" + m.Text(decimals)
 }
 
 // MeanOf returns the mean over tokens, given the sum and the number of tokens of each window. The

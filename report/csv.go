@@ -36,6 +36,14 @@ func (r record) with(numbers objective.Numbers) record {
 	return r
 }
 
+// setMean fills in the column of a mean, and that of its standard error if it has one.
+func (r record) setMean(name string, m objective.Mean) {
+	r[name] = number(m.Value)
+	if m.HasError() {
+		r[name+"_err"] = number(m.Error)
+	}
+}
+
 func writeRecords(w io.Writer, records []record) error {
 	head, own := columns(), record{}
 	for _, r := range records {
@@ -66,10 +74,10 @@ func perplexity(nll objective.Mean) objective.Mean {
 
 // heldOutRecord returns the row of a model with scores on held-out text.
 func heldOutRecord(kind, id string, bytes int64, bits float64, scores objective.Scores[objective.Mean]) record {
-	ppl := perplexity(scores.NLL)
-	r := record{"text": "held-out", "kind": kind, "model": id, "bytes": integer(bytes), "bits_per_weight": number(bits), "ppl": number(ppl.Value), "ppl_err": number(ppl.Error)}
+	r := record{"text": "held-out", "kind": kind, "model": id, "bytes": integer(bytes), "bits_per_weight": number(bits)}
+	r.setMean("ppl", perplexity(scores.NLL))
 	for _, o := range objective.List() {
-		r[o.Name], r[o.Name+"_err"] = number(scores.Of(o).Value), number(scores.Of(o).Error)
+		r.setMean(o.Name, *scores.Of(o))
 	}
 	return r
 }

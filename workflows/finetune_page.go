@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -52,5 +53,6 @@ func speed(t payload.Training) string {
 
 // measuredRow returns a row of the table of held-out scores.
 func measuredRow(name string, size int64, m payload.HeldOutLoss) string {
-	return fmt.Sprintf("| %s | %s | %.4f ± %.4f | %.4f ± %.4f |\n", name, megabytes(size), m.KL, m.KLError, m.NLL, m.NLLError)
+	kl, nll := objective.Mean{Value: m.KL, Error: m.KLError}, objective.Mean{Value: m.NLL, Error: m.NLLError}
+	return fmt.Sprintf("| %s | %s | %s | %s |\n", name, megabytes(size), kl.Text(4), nll.Text(4))
 }

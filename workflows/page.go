@@ -181,11 +181,11 @@ func frontTable(rows []payload.FrontRow) string {
 func heldOutCells(r payload.FrontRow) string {
 	own, uniform, gain := "", "", ""
 	if r.HeldOut != nil {
-		own = fmt.Sprintf("%.4f ± %.4f", r.HeldOut.NLL, r.HeldOut.NLLErr)
+		own = objective.Mean{Value: r.HeldOut.NLL, Error: r.HeldOut.NLLErr}.Text(4)
 	}
 	if r.Uniform != nil {
 		uniform = fmt.Sprintf("%.4f", r.Uniform.NLL)
-		gain = fmt.Sprintf("%+.4f ± %.4f", r.Gain, r.GainErr)
+		gain = objective.Mean{Value: r.Gain, Error: r.GainErr}.SignedText(4)
 	}
 	return fmt.Sprintf(" %s | %s | %s |", own, uniform, gain)
 }
@@ -195,7 +195,7 @@ func healedCells(h *payload.HeldOut) string {
 	if h == nil {
 		return "  |  |"
 	}
-	return fmt.Sprintf(" %.4f ± %.4f | %s |", h.NLL, h.NLLErr, megabytes(h.Bytes))
+	return fmt.Sprintf(" %s | %s |", objective.Mean{Value: h.NLL, Error: h.NLLErr}.Text(4), megabytes(h.Bytes))
 }
 
 // megabytes formats bytes in MB of 10⁶ bytes.

@@ -44,8 +44,8 @@ type Front struct {
 	Failures []string          `json:"failures,omitempty"`
 	// Hypervolume is the hypervolume of the search's front, with KL on the windows of the search,
 	// for the objectives bytes/DenseBytes and KL and the reference point (1, ln of the vocabulary
-	// size), which is the same for every run on the model.
-	Hypervolume float64    `json:"hypervolume"`
+	// size), which is the same for every run on the model. It is 0 if the search scored nothing.
+	Hypervolume float64    `json:"hypervolume,omitempty"`
 	Dense       *Measured  `json:"dense"`     // the dense model on held-out text; null if not measured
 	Points      []Point    `json:"points"`    // the front: each better than all smaller ones beyond the noise, or an answer
 	Baselines   []Baseline `json:"baselines"` // models to compare the points with

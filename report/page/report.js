@@ -15,8 +15,8 @@ const [unit, unitBytes] = largest >= 1e9 ? ["GB", 1e9] : ["MB", 1e6];
 const size = bytes => (bytes / unitBytes).toFixed(2) + " " + unit;
 const decimals = x => x > 0 ? Math.max(4, Math.ceil(-Math.log10(x))) : 4; // four, or as many as show x
 const number = x => x.toFixed(decimals(x / 10));
-const mean = m => Math.abs(m.value) < 1e-9 ? "0" : [m.value, m.stderr].map(x => x.toFixed(decimals(m.stderr))).join(" ± ");
-const perplexity = nll => [1, nll.stderr].map(x => (x * Math.exp(nll.value)).toFixed(3)).join(" ± ");
+const mean = m => Math.abs(m.value) < 1e-9 ? "0" : [m.value, m.stderr].filter(Number.isFinite).map(x => x.toFixed(decimals(m.stderr))).join(" ± ");
+const perplexity = nll => [1, nll.stderr].filter(Number.isFinite).map(x => (x * Math.exp(nll.value)).toFixed(3)).join(" ± ");
 const speeds = d3.extent(runs.flatMap(run => run.models), m => m.speed), timed = speeds[0] < speeds[1];
 const rate = speed => `${speed < 100 ? speed.toPrecision(3) : Math.round(speed)} tokens/s`;
 const bySpeed = m => timed && m.speed ? d3.interpolateViridis((m.speed - speeds[0]) / (speeds[1] - speeds[0])) : null;
@@ -129,7 +129,7 @@ function drawFront(width) {
       axis,
       Plot.line(baselines.filter(m => m.kinds.includes("uniform")), {x, y, z: m => m.run.id, stroke: "var(--base)", strokeDasharray: "3,3"}),
       Plot.line(points.filter(m => !m.parent && !(timed && points.some(n => n.run === m.run && n.bytes <= m.bytes && y(n) < y(m)))), {x, y, z: m => m.run.id, stroke: m => colour(m.run), strokeWidth: 2}),
-      Plot.ruleX(drawn, {x, y1: m => Math.max(y(m) - m.kl.stderr, y(m) / 10), y2: m => y(m) + m.kl.stderr, stroke: shade}),
+      Plot.ruleX(drawn.filter(m => m.kl.stderr), {x, y1: m => Math.max(y(m) - m.kl.stderr, y(m) / 10), y2: m => y(m) + m.kl.stderr, stroke: shade}),
       labels,
       Plot.dot(baselines, {x, y, r: 4, stroke: "var(--base)", fill: m => bySpeed(m) ?? "var(--card)", symbol: m => m.kinds.includes("uniform") ? "circle" : "diamond"}),
       Plot.dot(others, {x, y, r: 5, fill: "var(--other)", symbol: "square"}),

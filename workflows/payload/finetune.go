@@ -113,8 +113,8 @@ type TrainInput struct {
 // TrainResult is the result of workflows.ActivityTrain.
 type TrainResult struct {
 	Step    int     `json:"step"`
-	Loss    float64 `json:"loss"`   // of the last step
-	Tokens  int64   `json:"tokens"` // learnt from by this activity
+	Loss    float64 `json:"loss,omitempty"` // of the last step
+	Tokens  int64   `json:"tokens"`         // learnt from by this activity
 	Seconds float64 `json:"seconds"`
 }
 
@@ -140,7 +140,7 @@ type FinishFinetuneResult struct {
 	Steps      int         `json:"steps"`
 	Tokens     int64       `json:"tokens"`            // learnt from in all
 	Seconds    float64     `json:"seconds,omitempty"` // that the steps took, over all interruptions; 0 if not known
-	Loss       float64     `json:"loss"`              // of the last step
+	Loss       float64     `json:"loss,omitempty"`    // of the last step
 	Before     HeldOutLoss `json:"before"`
-	After      HeldOutLoss `json:"after"` // zero for an interim result
+	After      HeldOutLoss `json:"after,omitzero"` // zero for an interim result
 }

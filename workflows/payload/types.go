@@ -2,7 +2,6 @@ package payload
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -166,9 +165,9 @@ type BankInput struct {
 type BankResult struct {
 	Units   int     `json:"units"`
 	Levels  int     `json:"levels"`
-	Bytes   int64   `json:"bytes"`   // written by this build
-	Reused  int     `json:"reused"`  // levels that the bank already had
-	Seconds float64 `json:"seconds"` // summed over activities
+	Bytes   int64   `json:"bytes"`             // written by this build
+	Reused  int     `json:"reused"`            // levels that the bank already had
+	Seconds float64 `json:"seconds,omitempty"` // summed over activities
 	Experts Experts `json:"experts,omitzero"`
 }
 
@@ -355,19 +354,6 @@ type FrontRow struct {
 // Scored reports whether the row has scores on search windows. An answer that prices picked may have
 // none.
 func (r FrontRow) Scored() bool { return r.Scores != objective.Scores[float64]{} }
-
-// MarshalJSON leaves out scores that were not measured, since a KL of 0 would mean a perfect model.
-func (r FrontRow) MarshalJSON() ([]byte, error) {
-	type plain FrontRow
-	if r.Scored() {
-		return json.Marshal(plain(r))
-	}
-	return json.Marshal(struct {
-		plain
-		KL  float64 `json:"kl,omitempty"`
-		NLL float64 `json:"nll,omitempty"`
-	}{plain: plain(r)})
-}
 
 // HeldOut is a measurement on held-out windows, in nats a token.
 type HeldOut struct {

@@ -25,7 +25,8 @@ func TestDryRunAhead(t *testing.T) {
 	}
 	cost := o["cost"].(map[string]any)
 	if o["job"].(map[string]any)["model"] != "hf:o/small@"+commit || o["download_bytes"].(float64) < 1e6 || o["memory_bytes"].(float64) < 1e6 ||
-		cost["bank_bytes"].(float64) < 1e6 || cost["seconds"].(map[string]any)["levels"].(float64) <= 0 {
+		cost["bank_bytes"].(float64) < 1e6 || cost["seconds"].(map[string]any)["levels"].(float64) <= 0 ||
+		cost["seconds"].(map[string]any)["held_out"] != nil {
 		t.Errorf("says %v", o)
 	}
 	if r := call(t, env, args...); r.code != 0 || !strings.Contains(r.out, "\n# ahead   7.") || !strings.Contains(r.out, " to download; then expect the initial file after about ") {

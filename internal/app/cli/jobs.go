@@ -280,7 +280,7 @@ func (s *session) jobWatch(ctx context.Context, b *launch.Backend, id string) er
 	if p.Plan, err = resolve.PlanAt(id, st.Folder, jobs.ReadRun); err != nil {
 		return err
 	}
-	if row, err := catalog.ReadRow(id, st.Folder); err == nil && row.State == catalog.StateQuick && s.printer.QuickResult(p) {
+	if row, err := catalog.ReadRow(id, st.Folder); err == nil && row.State == catalog.StateQuick && s.printer.QuickResult(p, 0) {
 		return nil
 	}
 	return s.printRun(ctx, p, b, 0)

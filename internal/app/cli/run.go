@@ -111,7 +111,7 @@ func (s *session) run(ctx context.Context, r resolve.RunRequest, o launch.Order)
 
 // printRun prints the result of a run. b is nil unless this command has followed it.
 func (s *session) printRun(ctx context.Context, p resolve.RunPlan, b *launch.Backend, took time.Duration) error {
-	if p.Quick && s.printer.QuickResult(p) {
+	if p.Quick && s.printer.QuickResult(p, took) {
 		return nil
 	}
 	if _, err := s.launcher.WithFiles(ctx, p.Folder); err != nil {

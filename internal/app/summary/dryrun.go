@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 
@@ -62,8 +63,9 @@ func (pr *Printer) printAhead(r dryRunReport, o forecast.Outlook) {
 // newDryRunReport returns the report on a run, and prints the warnings about its inputs.
 func (pr *Printer) newDryRunReport(p resolve.RunPlan, e resolve.Estimate) (r dryRunReport, err error) {
 	r = dryRunReport{Run: p.ID, Folder: p.Folder, Job: p.Job.Unpruned(), Notes: e.Sizes.Remarks}
-	r.Cost = runCost{Forecast: e.Forecast, BankBytes: e.Disk, SearchTokens: p.Job.Budget}
-	r.Cost.Seconds = forecastSeconds{e.Text.Seconds(), e.Levels.Seconds(), e.Search.Seconds(), e.Refine.Seconds(), e.HeldOut.Seconds()}
+	r.Cost = runCost{BankBytes: e.Disk, SearchTokens: p.Job.Budget, Seconds: timesOf(e, time.Duration.Seconds)}
+	r.Cost.Forecast = timesOf(e, time.Duration.Nanoseconds)
+	r.Cost.Forecast["disk"], r.Cost.Forecast["disk_most"] = e.Disk, e.DiskMost
 	if e.Unfit != nil {
 		r.Unfit = e.Unfit.Error()
 	}
@@ -116,13 +118,13 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 		pr.Printf("# stops   %s\n", r.Unfit)
 	}
 	pr.Printf("# levels  %d ways to store the model's %d units (the parts that are compressed separately)\n", cost.Levels, cost.Units)
-	pr.Printf("# disk    %s\n", resolve.DiskText(cost.Forecast))
+	pr.Printf("# disk    %s\n", resolve.DiskText(e.Forecast))
 	pr.sayRooms(p.Job, ck)
 	if p.Job.Budget < jobs.NoBudget { // otherwise --time ends it
 		pr.Printf("# search  %s tokens to evaluate candidates, about %.3g multiply-adds\n", ui.Count(cost.SearchTokens), cost.SearchMACs)
 	}
-	pr.Printf("# expect  %s (estimated for this machine)\n", resolve.ForecastText(cost.Forecast, p.Quick))
-	if note := resolve.TextNote(cost.Forecast.Text); note != "" {
+	pr.Printf("# expect  %s (estimated for this machine)\n", resolve.ForecastText(e.Forecast, p.Quick))
+	if note := resolve.TextNote(e.Forecast.Text); note != "" {
 		pr.Printf("# note    %s\n", note)
 	}
 	if p.Job.Heal != "" {
@@ -214,18 +216,18 @@ type runCost struct {
 	SearchTokens int64   `json:"search_tokens"` // on which candidates are evaluated
 	SearchMACs   float64 `json:"search_macs"`   // multiply-adds for these tokens, with the dense head for the KL
 
-	Forecast forecast.Forecast `json:"forecast"` // durations in nanoseconds, on this machine
-	Seconds  forecastSeconds   `json:"seconds"`  // the same durations
+	Forecast map[string]int64   `json:"forecast"` // durations in nanoseconds, and disk space in bytes
+	Seconds  map[string]float64 `json:"seconds"`  // the same durations
 }
 
-// forecastSeconds holds the durations of a forecast in seconds. The first file is there after Text
-// and Levels.
-type forecastSeconds struct {
-	Text    float64 `json:"text"`
-	Levels  float64 `json:"levels"`
-	Search  float64 `json:"search"`
-	Refine  float64 `json:"refine"`
-	HeldOut float64 `json:"held_out"`
+// timesOf returns the known durations of a run's steps in some unit. The first file is there after
+// "text" and "levels". A step that the run does not need takes 0.
+func timesOf[T any](e resolve.Estimate, in func(time.Duration) T) map[string]T {
+	times := map[string]T{"text": in(e.Text), "levels": in(e.Levels)}
+	if e.Model != nil { // The later steps cannot be estimated before the download.
+		times["search"], times["refine"], times["held_out"] = in(e.Search), in(e.Refine), in(e.HeldOut)
+	}
+	return times
 }
 
 // bankLevels returns how many levels of a space a bank must hold.

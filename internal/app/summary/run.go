@@ -130,13 +130,15 @@ func (pr *Printer) printNext(p resolve.RunPlan, front front.Front) {
 
 // QuickResult prints the first files of a run that has not searched yet. It reports whether there
 // are any.
-func (pr *Printer) QuickResult(p resolve.RunPlan) bool {
+func (pr *Printer) QuickResult(p resolve.RunPlan, took time.Duration) bool {
 	front, err := p.Result()
 	if err != nil || !catalog.HasFirstFiles(p.Folder) {
 		return false
 	}
 	if pr.JSON {
-		return pr.PrintJSON(pr.reportOf(p, front)) == nil
+		r := pr.reportOf(p, front)
+		r.Seconds = took.Seconds()
+		return pr.PrintJSON(r) == nil
 	}
 	pr.printEnd(p, front)
 	if largest(front, p.Job) && !p.Job.OnDevice() { // where a smaller mix may be a faster one

@@ -18,7 +18,7 @@ type runReport struct {
 	Folder  string   `json:"folder"`
 	Front   string   `json:"front"`
 	Tokens  int64    `json:"tokens"`
-	Seconds float64  `json:"seconds"`
+	Seconds float64  `json:"seconds,omitempty"`
 	UI      string   `json:"ui,omitempty"`
 	File    string   `json:"file,omitempty"`  // for llama.cpp, of the size that was asked for
 	Files   []string `json:"files,omitempty"` // the same for several sizes
@@ -49,6 +49,14 @@ type answerReport struct {
 	Refined *front.Refined `json:"refined,omitempty"`
 }
 
+// ifKnown returns the value for a field that is absent from JSON unless it is known.
+func ifKnown[T any](v T, known bool) *T {
+	if !known {
+		return nil
+	}
+	return &v
+}
+
 // answersOf lists the answers of the front of a run.
 func answersOf(p resolve.RunPlan, front front.Front) (all []answerReport) {
 	timings, _ := results.ReadTimings(p.Folder) // without them there is the forecast
@@ -65,7 +73,7 @@ func answersOf(p resolve.RunPlan, front front.Front) (all []answerReport) {
 			a.Check = &c
 		}
 		if h := m.HeldOut; h != nil {
-			a.KL, a.KLErr, a.NLL = &h.KL.Value, &h.KL.Error, &h.NLL.Value
+			a.KL, a.KLErr, a.NLL = &h.KL.Value, ifKnown(h.KL.Error, h.KL.HasError()), &h.NLL.Value
 		}
 		for _, f := range front.Files {
 			if f.ID == m.ID {

@@ -110,7 +110,7 @@ type subnetsReport struct {
 	Front       string  `json:"front"`       // of the last search
 	Subnetworks string  `json:"subnetworks"` // front of the subnetworks, before quantization
 	Tokens      int64   `json:"tokens"`      // that all searches evaluated candidates on
-	Seconds     float64 `json:"seconds"`
+	Seconds     float64 `json:"seconds,omitempty"`
 	UI          string  `json:"ui,omitempty"`
 	// Task has the scores on the job's task of the models "original", "subnet" and "rounded".
 	Task map[string]*front.TaskScore `json:"task,omitempty"`

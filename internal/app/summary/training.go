@@ -17,27 +17,27 @@ import (
 
 // finetuneReport is the result of finetune with --json.
 type finetuneReport struct {
-	Training   string  `json:"training"`
-	Folder     string  `json:"folder"`
-	NLLBefore  float64 `json:"nll_before"` // on held-out windows, nats a token
-	NLLAfter   float64 `json:"nll_after"`
-	NLLErr     float64 `json:"nll_stderr"` // of the NLL after the training
-	KLBefore   float64 `json:"kl_before"`
-	KLAfter    float64 `json:"kl_after"`
-	KLErr      float64 `json:"kl_stderr"`
-	Windows    int     `json:"windows"`
-	Trainable  int64   `json:"trainable"`
-	Steps      int     `json:"steps"`
-	Tokens     int64   `json:"tokens"`
-	Loss       float64 `json:"loss"`
-	Seconds    float64 `json:"seconds"`           // that the steps took, over all interruptions
-	Bytes      int64   `json:"bytes"`             // of the model with the delta
-	Beside     int64   `json:"beside"`            // part of these that cannot be merged
-	Regrown    int64   `json:"regrown,omitempty"` // part of these for weights that were pruned before
-	Delta      string  `json:"delta"`
-	DeltaBytes int64   `json:"delta_bytes"`
-	PEFT       string  `json:"peft,omitempty"`
-	UI         string  `json:"ui,omitempty"`
+	Training   string   `json:"training"`
+	Folder     string   `json:"folder"`
+	NLLBefore  float64  `json:"nll_before"` // on held-out windows, nats a token
+	NLLAfter   *float64 `json:"nll_after,omitempty"`
+	NLLErr     *float64 `json:"nll_stderr,omitempty"` // of the NLL after the training
+	KLBefore   float64  `json:"kl_before"`
+	KLAfter    *float64 `json:"kl_after,omitempty"`
+	KLErr      *float64 `json:"kl_stderr,omitempty"`
+	Windows    int      `json:"windows"`
+	Trainable  int64    `json:"trainable"`
+	Steps      int      `json:"steps"`
+	Tokens     int64    `json:"tokens"`
+	Loss       *float64 `json:"loss,omitempty"`
+	Seconds    float64  `json:"seconds,omitempty"` // that the steps took, over all interruptions
+	Bytes      int64    `json:"bytes"`             // of the model with the delta
+	Beside     int64    `json:"beside"`            // part of these that cannot be merged
+	Regrown    int64    `json:"regrown,omitempty"` // part of these for weights that were pruned before
+	Delta      string   `json:"delta"`
+	DeltaBytes int64    `json:"delta_bytes"`
+	PEFT       string   `json:"peft,omitempty"`
+	UI         string   `json:"ui,omitempty"`
 }
 
 // PrintTraining prints the result of a training and suggests commands that use it. b may be nil.
@@ -48,9 +48,14 @@ func (pr *Printer) PrintTraining(p resolve.TrainingPlan, b *launch.Backend) erro
 	}
 	page := pr.lastingURL(b, p.ID)
 	if pr.JSON {
-		return pr.PrintJSON(finetuneReport{Training: p.ID, Folder: p.Folder, NLLBefore: r.Before.NLL, NLLAfter: r.After.NLL, NLLErr: r.After.NLLError,
-			KLBefore: r.Before.KL, KLAfter: r.After.KL, KLErr: r.After.KLError, Windows: r.After.Windows, Trainable: r.Trainable, Steps: r.Steps, Tokens: r.Tokens,
-			Loss: r.Loss, Seconds: r.Seconds, Bytes: r.Bytes, Beside: r.Beside, Regrown: r.Regrown, Delta: r.Delta, DeltaBytes: r.DeltaBytes, PEFT: r.PEFT, UI: page})
+		after := r.After
+		return pr.PrintJSON(finetuneReport{
+			Training: p.ID, Folder: p.Folder, NLLBefore: r.Before.NLL, KLBefore: r.Before.KL, Windows: after.Windows,
+			NLLAfter: ifKnown(after.NLL, after.Windows > 0), NLLErr: ifKnown(after.NLLError, after.Windows > 1),
+			KLAfter: ifKnown(after.KL, after.Windows > 0), KLErr: ifKnown(after.KLError, after.Windows > 1),
+			Trainable: r.Trainable, Steps: r.Steps, Tokens: r.Tokens, Loss: ifKnown(r.Loss, r.Steps > 0), Seconds: r.Seconds,
+			Bytes: r.Bytes, Beside: r.Beside, Regrown: r.Regrown, Delta: r.Delta, DeltaBytes: r.DeltaBytes, PEFT: r.PEFT, UI: page,
+		})
 	}
 	pr.PrintMeasured(r.Bytes-r.Beside-r.Regrown, r.Before, &r)
 	pr.Printf("held-out text, %d windows, nats per token; KL from the original model\n\n", r.After.Windows)

@@ -17,10 +17,11 @@ import (
 // it. size is the size of the model before, in bytes.
 func (con *Console) PrintMeasured(size int64, before payload.HeldOutLoss, after *payload.FinishFinetuneResult) {
 	cells := func(name string, size int64, m payload.HeldOutLoss) []string {
-		return []string{name, Megabytes(size), fmt.Sprintf("%.4f ± %.4f", m.KL, m.KLError), fmt.Sprintf("%.4f ± %.4f", m.NLL, m.NLLError)}
+		kl, nll := objective.Mean{Value: m.KL, Error: m.KLError}, objective.Mean{Value: m.NLL, Error: m.NLLError}
+		return []string{name, Megabytes(size), kl.Text(4), nll.Text(4)}
 	}
 	rows := [][]string{cells("before", size, before)}
-	if after != nil {
+	if after != nil && after.After.Windows > 0 {
 		rows = append(rows, cells("after", after.Bytes, after.After))
 	}
 	Table(con.Stdout, []string{"", ">SIZE", ">KL", ">NLL"}, rows)
@@ -76,7 +77,7 @@ func (con *Console) PrintFront(f front.Front) {
 	healed := func(h front.Healed, size objective.Size) []string {
 		gain := "-"
 		if h.Gain != nil {
-			gain = fmt.Sprintf("%+.4f ± %.4f", h.Gain.NLL.Value, h.Gain.NLL.Error)
+			gain = h.Gain.NLL.SignedText(4)
 		}
 		cells := append(sizes(marked(f, h.ID), h.Bytes, h.Bits, size), held(h.HeldOut)...)
 		return append(append(cells, held(nil)...), gain)
@@ -103,7 +104,7 @@ func (con *Console) PrintFront(f front.Front) {
 		gain := "-"
 		uniform := held(nil)
 		if p.Uniform != nil {
-			gain = fmt.Sprintf("%+.4f ± %.4f", p.Uniform.NLL.Value, p.Uniform.NLL.Error)
+			gain = p.Uniform.NLL.SignedText(4)
 			uniform = held(byID[p.Uniform.ID].HeldOut)
 		}
 		cells := append(sizes(marked(f, p.ID), p.Bytes, p.Bits, p.Size), held(p.HeldOut)...)
@@ -163,7 +164,7 @@ func (con *Console) PrintFront(f front.Front) {
 	con.printBaselines(f)
 	con.printPresets(f)
 	if f.Dense != nil {
-		con.Printf("%s, in 16 bits: %s, NLL %.4f ± %.4f\n", f.DenseName(), Megabytes(f.DenseBytes), f.Dense.NLL.Value, f.Dense.NLL.Error)
+		con.Printf("%s, in 16 bits: %s, NLL %s\n", f.DenseName(), Megabytes(f.DenseBytes), f.Dense.NLL.Text(4))
 		if t := f.Dense.Task; t != nil {
 			model := strings.Replace(f.DenseName(), "original", "original model", 1)
 			con.Printf("task: %d questions, accuracy of the %s %s, random guessing %.3f\n", t.Questions, model, t.Accuracy.Text(3), t.Chance)

@@ -108,7 +108,11 @@ func (p *Progress) sayWorth(st payload.Status) {
 		at := slices.IndexFunc(st.Report.Front, func(r payload.FrontRow) bool { return r.ID == f.ID && r.HeldOut != nil })
 		if at >= 0 {
 			m := st.Report.Front[at].HeldOut
-			p.Say("file    %s has a KL divergence of %s ± %s; measuring the baselines", shown(f), Small(m.KL), Small(m.KLErr))
+			kl := Small(m.KL)
+			if m.KLErr > 0 {
+				kl += " ± " + Small(m.KLErr)
+			}
+			p.Say("file    %s has a KL divergence of %s; measuring the baselines", shown(f), kl)
 		}
 	}
 }
