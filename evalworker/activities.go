@@ -303,8 +303,7 @@ func withHeartbeat[I, O any](ctx context.Context, a *Activities, in I, do func(c
 	if a.stopped.Err() != nil { // immediately, since a quick activity could end before AfterFunc's goroutine runs
 		cancel()
 	}
-	latest := make(chan payload.Progress, 1) // holds the newest progress
-	latest <- payload.Progress{}
+	var meter paceMeter
 	var heartbeats sync.WaitGroup
 	heartbeats.Go(func() {
 		tick := time.NewTicker(a.every)
@@ -314,16 +313,12 @@ func withHeartbeat[I, O any](ctx context.Context, a *Activities, in I, do func(c
 			case <-work.Done():
 				return
 			case <-tick.C:
-				p := <-latest
-				latest <- p
-				a.beat(work, p)
+				p, unitSeconds := meter.read(time.Now())
+				a.beat(work, p, unitSeconds)
 			}
 		}
 	})
-	out, err := inFolder(work, a, in, do, func(p payload.Progress) {
-		<-latest
-		latest <- p
-	})
+	out, err := inFolder(work, a, in, do, func(p payload.Progress) { meter.record(p, time.Now()) })
 	switch {
 	case err == nil || work.Err() == nil:
 	case ctx.Err() == nil:

@@ -52,7 +52,8 @@ func (w *Workbench) Finalists(ctx context.Context, in payload.FinalistsInput, re
 		}
 		from += n
 	}
-	return out, nil
+	out.Work, err = w.workOfGroups(r, trials, out.Groups())
+	return out, err
 }
 
 // group returns the batches of the trials [from,to) of an ask, and the blocks in which they lack

@@ -66,7 +66,7 @@ func (w *Workbench) Prepare(ctx context.Context, in payload.PrepareInput, report
 	if by, ok := s.Evaluator.(interface{ Placement() string }); ok {
 		out.Model += ", by " + by.Placement()
 	}
-	out.SpaceText = spaceText(space, job)
+	out.SpaceText, out.Work = spaceText(space, job), workOf(r, ck.Config())
 	out.Files, out.Machines = len(job.Files()), w.Machines()
 	if p.Bank != nil {
 		out.BankID, out.BankDir = p.BankID(), r.BankDir()

@@ -274,7 +274,7 @@ func pendingOf(a *workflowpb.PendingActivityInfo) payload.Pending {
 	}
 	if details := a.GetHeartbeatDetails(); details != nil {
 		// A heartbeat without Progress comes from another program and shows as no progress.
-		_ = converter.GetDefaultDataConverter().FromPayloads(details, &p.Progress)
+		_ = converter.GetDefaultDataConverter().FromPayloads(details, &p.Progress, &p.UnitSeconds)
 	}
 	return p
 }

@@ -67,6 +67,7 @@ func (p *pipeline) take(in payload.RunInput) {
 	in.Tuning.Needs = in.Needs
 	p.in, p.control.Budget = in, p.control.Budget+in.Budget // which may have been extended during the intake
 	p.status = payload.Status{Folder: in.Folder, Phase: payload.PhasePrepare, Model: in.Model, Space: in.Space, Time: in.Time, Heals: in.Heal != "", Refines: in.Refine}
+	p.status.Quick = in.Quick
 	p.batches = batches{ // of the finalists, which are scored even after a stop of the search
 		folder: in.Folder, tuning: in.Tuning,
 		paused:  func() bool { return p.control.Paused },
@@ -224,7 +225,7 @@ func (p *pipeline) finalists(ctx workflow.Context) error {
 	}
 	p.batches.shared = fin.Shared
 	groups := fin.Groups()
-	p.status.Groups = len(groups)
+	p.status.Groups, p.status.GroupWork = len(groups), fin.Work
 	for i, g := range groups {
 		p.status.Group = i
 		p.batches.done, p.batches.total = 0, 0 // or the last group's would make this one look done

@@ -17,6 +17,7 @@ func (p *pipeline) pick(ctx workflow.Context) error {
 	if err != nil {
 		return err
 	}
+	p.status.Picked = len(res.Answers)
 	if len(res.Build) > 0 {
 		p.status.BankID = ""
 		p.enter(ctx, payload.PhaseBank)

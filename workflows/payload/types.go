@@ -147,9 +147,27 @@ type PrepareResult struct {
 	DenseBytes int64     `json:"dense_bytes"`        // size of the model with every unit dense in 16 bits
 	Files      int       `json:"files,omitempty"`    // that the run writes for a runtime
 	Machines   []Machine `json:"machines,omitempty"` // that work on runs with this store
+	Work       Work      `json:"work,omitzero"`
 	// Shared is the digest of what the next steps need of the run folder, in the store of a run with
 	// [Queues]. Every step that asks for work has one.
 	Shared string `json:"shared,omitempty"`
+}
+
+// Work estimates how long the steps of a run take relative to each other. Each is given as the number
+// of tokens that the model scores in the same time. It is zero if the proportions are not known.
+type Work struct {
+	Window      int64 `json:"window"`      // scoring one window
+	Calibration int64 `json:"calibration"` // with the samples of levels
+	Costs       int64 `json:"costs"`       // estimating the KL costs
+	Blocks      int64 `json:"blocks"`      // compressing the matrices of all blocks once
+	Head        int64 `json:"head"`        // compressing the embeddings and the output head once
+	Finalists   int64 `json:"finalists"`   // measuring the result and its baselines
+}
+
+// GroupWork is the work of a [FinalistsGroup].
+type GroupWork struct {
+	Windows int     `json:"windows"` // to be scored, summed over the candidates
+	Models  float64 `json:"models"`  // the matrices to be compressed, in whole models
 }
 
 // BankInput is the input of workflows.BuildBank.
@@ -408,6 +426,7 @@ type FinalistsResult struct {
 	// Later are the groups that come after the answers and the dense model, which Batches and Build
 	// are then for; empty: these are for all candidates.
 	Later  []FinalistsGroup `json:"later,omitempty"`
+	Work   []GroupWork      `json:"work,omitempty"`   // for each of [FinalistsResult.Groups]
 	Shared string           `json:"shared,omitempty"` // see [PrepareResult]
 }
 
@@ -541,6 +560,9 @@ type Status struct {
 	Batches    int            `json:"batches,omitempty"`
 	Group      int            `json:"group,omitempty"`       // of the finalists that are being scored, from 0
 	Groups     int            `json:"groups,omitempty"`      // of these
+	GroupWork  []GroupWork    `json:"group_work,omitempty"`  // for each of these
+	Picked     int            `json:"picked,omitempty"`      // the number of initial results, once they are chosen
+	Quick      bool           `json:"quick,omitempty"`       // the run ends with them
 	Time       time.Duration  `json:"time,omitempty"`        // that the search may take; 0: no limit
 	Heals      bool           `json:"heals,omitempty"`       // points of the front will be fine-tuned
 	Refines    bool           `json:"refines,omitempty"`     // the answers will be refined
@@ -568,6 +590,8 @@ type Pending struct {
 	Silent   bool      `json:"silent,omitempty"`  // that attempt failed because its worker was no longer heard of
 	Worker   string    `json:"worker,omitempty"`  // identity of the worker that has it or had it last
 	Home     bool      `json:"home,omitempty"`    // only the machine with the run's folder can do it; see [Queues]
+	// UnitSeconds is the time that one unit of Progress has recently taken, or 0 if it is not known.
+	UnitSeconds float64 `json:"unit_seconds,omitempty"`
 }
 
 // queuedLong is the time in the queue after which an activity counts as waiting for a worker: a

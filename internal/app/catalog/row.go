@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/paretopress/paretopress/evalworker/front"
+	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -46,6 +47,8 @@ type Row struct {
 	Team    string   `json:"team,omitempty"`
 	Workers []string `json:"workers,omitempty"` // hosts that are at work on it
 	Why     string   `json:"why,omitempty"`     // it has failed or waits
+
+	ui.TimeLeft
 }
 
 // Done reports whether the job has what it was asked for.

@@ -212,8 +212,9 @@ func (s *session) jobShow(ctx context.Context, b *launch.Backend, id string) err
 			ID    string `json:"id"`
 			State string `json:"state"` // as in jobs list
 			payload.Status
+			ui.TimeLeft
 			Error string `json:"error,omitempty"` // why the job failed
-		}{id, row.State, st, why})
+		}{id, row.State, st, row.TimeLeft, why})
 	}
 	s.printer.PrintStatus(b, id, st)
 	if why != "" {

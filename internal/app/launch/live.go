@@ -148,7 +148,7 @@ func (b *Backend) LiveRow(ctx context.Context, row *catalog.Row) error {
 	if err != nil {
 		return nil
 	}
-	row.Phase = st.Phase
+	row.Phase, row.TimeLeft = st.Phase, ui.TimeLeftOf(st, time.Now())
 	if row.Elsewhere {
 		row.Model, row.Space, row.Folder = st.Model, st.Space, st.Folder
 	}

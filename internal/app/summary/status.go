@@ -75,6 +75,9 @@ func (pr *Printer) PrintStatus(b *launch.Backend, id string, st payload.Status) 
 		pr.Printf(" (%s)", cmp.Or(catalog.HomeNote(st), ui.WaitingNote))
 	}
 	pr.Printf("\n")
+	if left := ui.TimeLeftOf(st, time.Now()).String(); left != "" {
+		pr.Printf("left    about %s\n", left)
+	}
 	if st.Aside != "" {
 		pr.Printf("note    %s\n", st.Aside)
 	}

@@ -56,6 +56,7 @@ type task struct {
 	bar               *mpb.Bar
 	text              atomic.Pointer[string] // text of the bar, atomic because the bar's goroutine must not take the lock
 	finished          bool
+	course            *course // If it is not nil, it knows the time left better than the rate does.
 }
 
 // plainInterval is the time between two plain lines about a task. Between equal lines it doubles
@@ -109,7 +110,7 @@ func (p *Progress) Report(label, unit string, done, total int64, note string) {
 	}
 	t := p.tasks[label]
 	if t == nil {
-		t = &task{label: label, unit: unit, first: done, done: done, began: p.now(), since: p.now()}
+		t = &task{label: label, unit: unit, first: done, done: done, began: p.now(), since: p.now(), course: p.courses[label]}
 		p.tasks[label] = t
 		if p.bars != nil {
 			t.bar = p.addBar(t)
@@ -278,6 +279,9 @@ func (t *task) numbers(now time.Time) string {
 			s += fmt.Sprintf(" %s/%s %s", Count(t.done), Count(t.total), t.unit)
 		}
 	}
+	if t.course != nil {
+		return s + t.course.left.text(now) + suffix(t.note)
+	}
 	least := int64(1) // before which a rate says nothing
 	if t.unit == "" {
 		least = t.total / 10
@@ -294,6 +298,9 @@ func (t *task) numbers(now time.Time) string {
 		if left := float64(t.total - t.done); left > 0 {
 			// It falls while a step goes on, at most to the time of the steps after that one.
 			seconds := max(left/rate-now.Sub(t.moved).Seconds(), (left-float64(t.step))/rate, 0)
+			if t.label == searching { // A search can end at any step.
+				s += " up to"
+			}
 			s += fmt.Sprintf(" %s left", ShortDuration(time.Duration(seconds*float64(time.Second))))
 		}
 	}

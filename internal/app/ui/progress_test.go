@@ -26,7 +26,7 @@ func TestPlainProgress(t *testing.T) {
 	p.Finish("search", "")
 	p.Finish("never begun", "")
 	want := "search      20% 1000/5000 tokens  generation 1\n" +
-		"search      60% 3000/5000 tokens 100/s 20s left  generation 2\n" +
+		"search      60% 3000/5000 tokens 100/s up to 20s left  generation 2\n" +
 		"search     done in 21s\n"
 	if out.String() != want {
 		t.Errorf("got\n%swant\n%s", out.String(), want)

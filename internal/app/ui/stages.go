@@ -81,6 +81,7 @@ type course struct {
 	at         int
 	base, span float64 // where the stage began, and what it takes of the bar
 	reached    float64
+	left       countdown
 }
 
 // advance returns how much of the work is done, from 0 to 1, once the given part of a stage is.
@@ -106,14 +107,19 @@ const almost = 0.99
 const courseTotal = 1000
 
 // reportStage brings the bar with a label to a part of a stage.
-func (p *Progress) reportStage(label string, stages []stage, at int, part float64, note string) {
+func (p *Progress) reportStage(st payload.Status, label string, stages []stage, at int, part float64, note string) {
 	if p.courses[label] == nil {
 		if p.courses == nil {
 			p.courses = map[string]*course{}
 		}
 		p.courses[label] = &course{}
 	}
-	p.Report(label, "", int64(courseTotal*p.courses[label].advance(stages, at, part)), courseTotal, cmp.Or(note, stages[at].does))
+	c := p.courses[label]
+	c.left.update(TimeLeftOf(st, p.now()), p.now())
+	if st.Paused || st.Stopping || st.Waiting(p.now()) {
+		c.left = countdown{}
+	}
+	p.Report(label, "", int64(courseTotal*c.advance(stages, at, part)), courseTotal, cmp.Or(note, stages[at].does))
 }
 
 // drawRun displays the status of a run. trouble is a note on why it makes no progress, if it makes
@@ -131,7 +137,7 @@ func (p *Progress) drawRun(st payload.Status, trouble string) {
 		if c := p.courses[toFile]; at == stageInputs && c != nil && c.at >= stagePrices { // built by the prices
 			at, note = stageLevels, strings.Replace(note, fileStages[at].does, fileStages[stageLevels].does, 1)
 		}
-		p.reportStage(toFile, fileStages, at, part, cmp.Or(trouble, note))
+		p.reportStage(st, toFile, fileStages, at, part, cmp.Or(trouble, note))
 		return
 	}
 	p.Finish(toFile, "")
@@ -167,7 +173,7 @@ func (p *Progress) drawRun(st payload.Status, trouble string) {
 		stages[stageRefine].weight *= 4
 	}
 	at, part, note := endStage(st, p.now())
-	p.reportStage(toEnd, stages, at, part, cmp.Or(trouble, note))
+	p.reportStage(st, toEnd, stages, at, part, cmp.Or(trouble, note))
 }
 
 // drawSearch displays the progress of a search and its front.
@@ -221,7 +227,7 @@ func fileStage(st payload.Status) (at int, part float64, note string) {
 		return stageFile, part, ""
 	case busy(st, workflows.ActivityMeasureCosts):
 		at = stagePrices
-	case busy(st, workflows.ActivityPick):
+	case st.Picked > 0 || busy(st, workflows.ActivityPick):
 		at = stageLevels
 	default:
 		at = stageInputs

@@ -1,0 +1,80 @@
+package evalworker
+
+import (
+	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/evalworker/price"
+	"github.com/paretopress/paretopress/evalworker/results"
+	"github.com/paretopress/paretopress/evalworker/rundir"
+	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/search"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// workOf returns the proportions between the steps of a run, from which its time left is estimated.
+// They are known only if the built-in engine does all the work, on text.
+func workOf(r *rundir.Run, c model.Config) payload.Work {
+	job, p := r.Job, r.Prepared
+	if !evaluator.InEngine(c) || job.Evaluator == jobs.EvaluatorLlama || job.Task != "" || job.Measures() {
+		return payload.Work{}
+	}
+	var stored, active int64 // parameters in blocks; a token uses only some of the experts
+	for _, m := range c.BranchModules() {
+		stored += int64(m.Rows) * int64(m.Cols)
+		active += int64(c.ActiveWeights(m))
+	}
+	scored := active + int64(c.Vocab)*int64(c.Hidden)
+	w := payload.Work{Window: int64(p.SeqLen)}
+	// Factoring the Gram matrices about doubles the time of a block. Experts take a quicker method.
+	w.Blocks = results.BuiltTokens * (2*active + (stored-active)/8) / scored
+	w.Head = results.BuiltTokens * max(0, r.Space.Params()-stored) / scored
+	if p.OnDemand() && p.Imatrix == "" && job.Memory == "" { // Other runs have other steps before their file.
+		w.Calibration = w.Window*int64(len(p.Calibration)) + results.BuiltTokens/2
+		w.Costs = 3 * price.SampleWindows * w.Window // forward and backward
+	}
+	w.Finalists = results.TokenBudget(job, r.Space, len(p.Calibration), 0)
+	return w
+}
+
+// workOfGroups returns the work of each group of finalists. A level counts for the first group that
+// needs it.
+func (w *Workbench) workOfGroups(r *rundir.Run, trials []search.Trial, groups []payload.FinalistsGroup) ([]payload.GroupWork, error) {
+	work := make([]payload.GroupWork, len(groups))
+	built := 0.0
+	for i, g := range groups {
+		from, to := g.Candidates[0], g.Candidates[1]
+		for _, t := range trials[from:to] {
+			work[i].Windows += len(t.Windows)
+		}
+		if len(g.Build) == 0 {
+			continue
+		}
+		missing, err := w.missingModels(r, trials[:to])
+		if err != nil {
+			return nil, err
+		}
+		work[i].Models, built = max(0, missing-built), missing
+	}
+	return work, nil
+}
+
+// missingModels returns the number of levels that the bank lacks for some trials, per matrix.
+func (w *Workbench) missingModels(r *rundir.Run, trials []search.Trial) (float64, error) {
+	need, err := r.NeededFor(trials)
+	if err != nil {
+		return 0, err
+	}
+	b, err := w.host.Bank(r)
+	if err != nil {
+		return 0, err
+	}
+	missing := 0
+	for module, levels := range need {
+		for _, l := range levels {
+			if !b.Has(module, l.String()) {
+				missing++
+			}
+		}
+	}
+	return float64(missing) / float64(max(1, len(need))), nil
+}

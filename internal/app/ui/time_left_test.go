@@ -1,0 +1,117 @@
+package ui
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/paretopress/paretopress/workflows"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// timedStep is a step of a real run, with the seconds that it took.
+type timedStep struct {
+	phase, activity, unit string
+	units                 int64 // 0 if it counts none
+	seconds               float64
+	picked, group         int
+}
+
+// status returns the status of a run after some units of the step.
+func (s timedStep) status(st payload.Status, done int64) payload.Status {
+	st = at(st, s.phase, s.activity, done, s.units, s.unit)
+	st.Picked, st.Group = s.picked, s.group
+	st.Pending[0].UnitSeconds = s.seconds / float64(s.units)
+	return st
+}
+
+func quickRun(blocks int, w payload.Work) payload.Status {
+	return payload.Status{Quick: true, Prepared: &payload.PrepareResult{Blocks: blocks, Files: 1, Work: w}}
+}
+
+func TestTimeLeftIsWithinFactorOfTwo(t *testing.T) {
+	const bank, build = payload.PhaseBank, workflows.ActivityBuildLevels
+	for name, run := range map[string]struct {
+		status payload.Status
+		steps  []timedStep
+	}{
+		"Granite 3.1 1B-A400M": {
+			quickRun(24, payload.Work{Window: 512, Calibration: 20480, Costs: 6144, Blocks: 16600, Head: 960}),
+			[]timedStep{
+				{phase: bank, activity: build, units: 25, seconds: 585},
+				{phase: bank, activity: workflows.ActivityMeasureCosts, units: 338, seconds: 100},
+				{phase: bank, activity: build, units: 25, seconds: 450, picked: 1},
+				{seconds: 85},
+			},
+		},
+		"SmolLM2-360M": {
+			quickRun(32, payload.Work{Window: 512, Calibration: 20480, Costs: 6144, Blocks: 14250, Head: 1070}),
+			[]timedStep{
+				{phase: bank, activity: build, units: 33, seconds: 500},
+				{phase: bank, activity: workflows.ActivityMeasureCosts, units: 450, seconds: 140},
+				{phase: bank, activity: build, units: 33, seconds: 705, picked: 1},
+				{seconds: 72},
+			},
+		},
+		"builtin, from its refinement on": {
+			payload.Status{
+				Prepared:  &payload.PrepareResult{Work: payload.Work{Window: 512, Blocks: 15192, Head: 595, Finalists: 76260}},
+				Refinings: []payload.Refining{{Tokens: 32768}},
+				GroupWork: []payload.GroupWork{{Windows: 32}, {Windows: 64, Models: 2.2}, {Windows: 16, Models: 0.02}},
+			},
+			[]timedStep{
+				{phase: payload.PhaseRefine, activity: workflows.ActivityRefine, unit: "work units", units: 222_000, seconds: 83},
+				{seconds: 2},
+				{phase: payload.PhaseFinalists, activity: workflows.ActivityEvaluate, units: 32, seconds: 9},
+				{phase: payload.PhaseFinalists, activity: build, units: 7, seconds: 12, group: 1},
+				{phase: payload.PhaseFinalists, activity: workflows.ActivityEvaluate, units: 64, seconds: 13, group: 1},
+				{seconds: 4},
+			},
+		},
+	} {
+		want := 0.0
+		for _, s := range run.steps {
+			want += s.seconds
+		}
+		for i, s := range run.steps {
+			for done := int64(0); done < s.units; done += 1 + s.units/50 {
+				want := want - s.seconds*float64(done)/float64(s.units)
+				if got := TimeLeftOf(s.status(run.status, done), time.Time{}).Job; got < want/2 || got > 2*want {
+					t.Errorf("%s, step %d, unit %d: got %.0f seconds, want about %.0f", name, i, done, got, want)
+				}
+			}
+			want -= s.seconds
+		}
+	}
+}
+
+func TestUnknownTimeLeftIsAbsent(t *testing.T) {
+	step := timedStep{phase: payload.PhaseBank, units: 10, seconds: 100, picked: 1}
+	for name, test := range map[string]struct {
+		change func(*payload.Status)
+		want   string
+	}{
+		"no pace":        {func(st *payload.Status) { st.Pending[0].UnitSeconds = 0 }, `{}`},
+		"no worker":      {func(st *payload.Status) { st.Pending[0].Running = false }, `{}`},
+		"paused":         {func(st *payload.Status) { st.Paused = true }, `{}`},
+		"no proportions": {func(st *payload.Status) { st.Prepared.Work = payload.Work{} }, `{"step_seconds_left": 45}`},
+		"a search ahead": {func(st *payload.Status) { st.Quick = false }, `{"step_seconds_left": 45, "file_seconds_left": 55}`},
+	} {
+		st := step.status(quickRun(10, payload.Work{Window: 1, Blocks: 10 * fileWindows}), 5)
+		test.change(&st)
+		got, err := json.Marshal(TimeLeftOf(st, time.Time{}))
+		require.NoError(t, err)
+		require.JSONEq(t, test.want, string(got), name)
+	}
+}
+
+func TestCountdownBridgesShortGaps(t *testing.T) {
+	var c countdown
+	now := time.Unix(0, 0)
+	c.update(TimeLeft{Job: 40}, now)
+	c.update(TimeLeft{}, now.Add(10*time.Second))
+	require.Equal(t, " 30s left", c.text(now.Add(10*time.Second)))
+	require.Empty(t, c.text(now.Add(25*time.Second)))
+}
