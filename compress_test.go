@@ -52,7 +52,7 @@ func TestCompress(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	job.Quick, o.Progress = false, func(p paretopress.Progress) {
-		if p.Step == "Refine" && p.Unit == "blocks" && p.Done == 2 {
+		if p.Step == "Refine" && strings.HasPrefix(p.Note, "block 2 ") {
 			cancel()
 		}
 	}

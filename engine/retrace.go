@@ -15,7 +15,8 @@ import (
 )
 
 // Streams stores the hidden states of a text between two blocks, in the dense model and in a
-// variant. It takes [StreamBytes], in the byte order of the machine.
+// variant. It takes [StreamBytes], in the byte order of the machine. For a single window, the first
+// half belongs to the dense model, and each half begins with [tokens x Hidden] float32 states.
 type Streams interface {
 	io.ReaderAt
 	io.WriterAt
@@ -38,6 +39,10 @@ type Deviation struct {
 	// for all of the text cancels, and what remains is as large as the sum's own noise. A text of
 	// up to 256 tokens is not divided, so all of its sum counts as chance.
 	Chance []float32
+	// Residual is Σ r·x̃ᵀ, [Hidden x Cols], where r is the dense model's final residual stream in the
+	// scale of Drift. ResidualChance is its Chance, and Norm holds the weights of the final RMSNorm.
+	// They are set only for the last module before a tied head, if it adds directly to the stream.
+	Residual, ResidualChance, Norm []float32
 }
 
 // retraceTokens is the size of the batches of Retrace. Medians are taken in each, so it must not
@@ -233,11 +238,9 @@ func (t *retrace) ask(zero Gram, advanced []int, observe func(*batch, *Deviation
 		return err
 	}
 	sums.mirror()
-	for _, first := range [][]float32{sums.Shift, sums.Drift} { // so far, the sums of the two halves
-		for i, a := range first {
-			first[i], sums.Chance[i] = a+sums.Chance[i], a-sums.Chance[i]
-		}
-	}
+	joinHalves(sums.Shift, sums.Chance)
+	joinHalves(sums.Drift, sums.Chance)
+	joinHalves(sums.Residual, sums.ResidualChance)
 	t.m.Trim() // visit needs the memory
 	t.inputs, t.errors = [2]operand{}, operand{}
 	made, err := t.visit(sums)
@@ -247,6 +250,13 @@ func (t *retrace) ask(zero Gram, advanced []int, observe func(*batch, *Deviation
 	maps.Copy(t.variant, made)
 	t.plans[variantSide], err = t.m.plan(t.variant)
 	return err
+}
+
+// joinHalves replaces the sums over two halves of a text by their total and their difference.
+func joinHalves(first, second []float32) {
+	for i, a := range first {
+		first[i], second[i] = a+second[i], a-second[i]
+	}
 }
 
 // observe adds a batch to the deviation of an input. The variant's states are lost. With advance,
@@ -266,11 +276,10 @@ func (t *retrace) observe(b *batch, step, input int, sums *Deviation, advance bo
 		t.errors.reset(b.rows, hidden)
 		t.errors.clear()
 	}
-	if drifts && br.after == nil && br.beside == nil { // a norm would undo a part of the output
+	direct := br.after == nil && br.beside == nil // a norm would undo a part of the output
+	if drifts && direct {
 		t.addDifference(t.states[denseSide], t.states[variantSide], hidden)
-		if scale := m.config.ResidualScale; scale != 0 {
-			kernel.Scale(t.errors.data, float32(1/scale))
-		}
+		t.undoResidualScale()
 	}
 	if err := t.record(b, variantSide, step, input, sums); err != nil {
 		return err
@@ -287,7 +296,29 @@ func (t *retrace) observe(b *batch, step, input int, sums *Deviation, advance bo
 	}
 	t.addDifference(t.outputs[denseSide].data, t.outputs[variantSide].data, t.outputs[denseSide].ld)
 	t.addErrors(b, &sums.Drift, &sums.Chance)
+	if direct && step == len(m.branches)-1 && m.config.TieEmbeddings && m.norm.bias == nil {
+		t.addResidual(b, sums)
+	}
 	return t.addGram(sums)
+}
+
+// undoResidualScale converts the errors from the scale of the residual stream to that of a branch.
+func (t *retrace) undoResidualScale() {
+	if scale := t.m.config.ResidualScale; scale != 0 {
+		kernel.Scale(t.errors.data, float32(1/scale))
+	}
+}
+
+// addResidual adds a batch to the Residual. Its dense states must have passed the last branch.
+func (t *retrace) addResidual(b *batch, sums *Deviation) {
+	hidden := t.m.config.Hidden
+	t.errors.reset(b.rows, hidden)
+	for i := range b.rows {
+		copy(t.errors.row(i), t.states[denseSide][i*hidden:])
+	}
+	t.undoResidualScale()
+	t.addErrors(b, &sums.Residual, &sums.ResidualChance)
+	sums.Norm = slices.Clone(t.m.norm.weight)
 }
 
 // normed sets the inputs of both sides to their normed residual streams.

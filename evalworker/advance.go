@@ -172,7 +172,8 @@ func saveBudget(r *rundir.Run, budget int64) error {
 	if err != nil || job.Budget == budget {
 		return err
 	}
-	return jobs.Limit(r.Folder, budget, job.Time)
+	job.Budget = budget
+	return jobs.Limit(r.Folder, job.Limits())
 }
 
 // frontRow returns a point of the front in the form for workflow payloads.

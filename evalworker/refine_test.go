@@ -112,11 +112,20 @@ func TestRefiningPays(t *testing.T) {
 	}
 }
 
+// blockOf returns the block that a refinement reports to work on, from 0, or else -1.
+func blockOf(p payload.Progress) int64 {
+	var number int64
+	if _, err := fmt.Sscanf(p.Note, "block %d of", &number); err != nil {
+		return -1
+	}
+	return number - 1
+}
+
 // TestRefiningSurvives interrupts refining again and again, on other numbers of threads and with no
 // memory to spare, damages its scratch files, and at last loses its levels. The file must have the
 // bytes of an undisturbed run.
 func TestRefiningSurvives(t *testing.T) {
-	tiny := modeltest.FolderOf(t, modeltest.Model{Layers: 4, Hidden: 64, Heads: 4, KVHeads: 2, HeadDim: 16, FFN: 96})
+	tiny := modeltest.FolderOf(t, modeltest.Model{Layers: 5, Hidden: 64, Heads: 4, KVHeads: 2, HeadDim: 16, FFN: 96})
 	job := func(j *jobs.Run) { refined(j); j.Refine = "416" } // of which the model writes some
 	calm, folder := runtest.NewFolder(t, tiny, job), runtest.NewFolder(t, tiny, job)
 	runtest.Run(t, calm, Options{Threads: 1})
@@ -128,11 +137,11 @@ func TestRefiningSurvives(t *testing.T) {
 	for stop := int64(1); stop <= 4; stop++ {
 		ctx, cancel := context.WithCancel(t.Context())
 		_, err := RunLocal(ctx, folder, 0, Options{Threads: int(stop), Cache: 1}, func(activity string, p payload.Progress) {
-			if activity == workflows.ActivityRefine && p.Unit == "blocks" && p.Note == "" {
+			if block := blockOf(p); activity == workflows.ActivityRefine && block >= 0 {
 				if len(first) < int(stop) {
-					first = append(first, p.Done)
+					first = append(first, block)
 				}
-				if p.Done == stop {
+				if block == stop {
 					cancel()
 				}
 			}

@@ -3,6 +3,7 @@ package workflows
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.temporal.io/sdk/temporal"
@@ -38,6 +39,9 @@ func (p *pipeline) refine(ctx workflow.Context) error {
 		if plan.Next == nil {
 			return nil
 		}
+		p.status.Refinings = slices.DeleteFunc(p.status.Refinings, func(r payload.Refining) bool {
+			return r.Number == plan.Next.Number // It continues after its trial.
+		})
 		p.status.Refinings = append(p.status.Refinings, *plan.Next)
 		p.enter(ctx, payload.PhaseRefine)
 		var limit time.Duration

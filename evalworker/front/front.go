@@ -9,6 +9,7 @@ import (
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/objective"
+	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // Front is the content of front.json: the result of a run. It has no host names and nothing of when
@@ -123,6 +124,8 @@ type Compressed struct {
 	// Refined is set if the levels were built again after the search. The point's files and HeldOut
 	// are then of that form; its scores in the search are not.
 	Refined *Refined `json:"refined,omitempty"`
+	// RefinementTrial is set if refinement was first tried on a few blocks.
+	RefinementTrial *payload.RefinementTrial `json:"refinement_trial,omitempty"`
 }
 
 // Refined describes the refined form of a model.

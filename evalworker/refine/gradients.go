@@ -2,7 +2,7 @@ package refine
 
 import (
 	"context"
-	"maps"
+	"fmt"
 	"path/filepath"
 	"slices"
 
@@ -41,6 +41,15 @@ func runOf(m model.Module) int {
 	return ((rows+runs-1)/runs + kernel.PanelWidth - 1) / kernel.PanelWidth * kernel.PanelWidth
 }
 
+// gradientWindows returns the number of windows whose gradients are summed, given those of the text.
+// All of them would take a third of the time of a refinement, so a trial uses a quarter as many.
+func gradientWindows(windows int, trial bool) int {
+	if trial {
+		return (windows + 7) / 8
+	}
+	return (windows + 1) / 2
+}
+
 // gradients returns a bank with the Gram matrices of the gradients in the blocks from first on, in
 // the place of their inputs. They are the dense model's, so all mixes share them.
 func (r *refiner) gradients(ctx context.Context, first int, enough func() bool) (b *bank.Bank, complete bool, err error) {
@@ -49,30 +58,63 @@ func (r *refiner) gradients(ctx context.Context, first int, enough func() bool) 
 		windows = append(windows, pair[0])
 	}
 	header := bank.Header{Model: r.Slot.Key.Digest, Calibration: durable.Digest([]byte(r.Slot.Numerics().String()), corpus.Windows{Tokens: windows}.Encode()), Operators: Version, Fold: r.Slot.Key.Fold}
+	tried := 0 // windows
+	if r.trialBlocks > 0 {
+		tried = gradientWindows(len(r.Windows), true)
+		header.Operators += fmt.Sprint(" trial/", r.trialBlocks)
+	}
 	if b, err = bank.Create(filepath.Join(r.Scratch, header.ID()[:16]), header); err != nil {
 		return nil, false, err
 	}
+	blocks := r.coupledBlocks(first)
 	summed := map[int]int{} // tokens by block
-	for block := first; block < r.config.Layers; block++ {
-		if slices.ContainsFunc(r.byBlock[block], func(m model.Module) bool { return r.Levels[m.Name].ByRows() && runOf(m) > 0 }) {
-			summed[block] = 0
-			if stored, err := b.Inputs(block); err == nil && len(stored) > 0 { // damaged ones are summed again
-				summed[block] = stored[0].Tokens
-			}
+	for _, block := range blocks {
+		if stored, err := b.Inputs(block); err == nil && len(stored) > 0 { // damaged ones are summed again
+			summed[block] = stored[0].Tokens
 		}
 	}
-	each := max(1, savedTokens/len(windows[0]))
-	for from := 0; from < len(windows); from += each {
-		blocks := slices.DeleteFunc(slices.Sorted(maps.Keys(summed)), func(block int) bool { return summed[block] > tokensOf(windows[:from]) })
-		for len(blocks) > 0 {
-			n := r.fitting(blocks)
-			if err := r.addGradients(ctx, b, blocks[:n], windows, from, min(from+each, len(windows))); err != nil || enough() {
+	windows = windows[:gradientWindows(len(r.Windows), r.onTrial)]
+	for from, to := 0, 0; from < len(windows); from = to {
+		to = min(from+max(1, savedTokens/len(windows[0])), len(windows))
+		if from < tried {
+			to = min(to, tried)
+		}
+		passes := r.passes(slices.DeleteFunc(slices.Clone(blocks), func(block int) bool {
+			return summed[block] > tokensOf(windows[:from]) || block < r.trialBlocks && from >= tried
+		}))
+		for i, some := range passes {
+			progress := func(done int) {
+				at := float64(from) + float64(i*(to-from)+done)/float64(len(passes))
+				r.meter.at(stepGradients, at/float64(len(windows)), payload.NoteGradients)
+			}
+			if err := r.addGradients(ctx, b, some, windows[:to], from, progress); err != nil || enough() {
 				return b, false, err
 			}
-			blocks = blocks[n:]
 		}
 	}
+	r.meter.done[stepGradients] = r.meter.total[stepGradients]
 	return b, true, nil
+}
+
+// coupledBlocks returns the blocks from first on that have a matrix whose rows absorb each other's
+// errors. A trial adds only as many later blocks as need no further pass.
+func (r *refiner) coupledBlocks(first int) (blocks []int) {
+	for block := first; block < r.config.Layers; block++ {
+		if slices.ContainsFunc(r.byBlock[block], func(m model.Module) bool { return r.Levels[m.Name].ByRows() && runOf(m) > 0 }) {
+			blocks = append(blocks, block)
+		}
+	}
+	needed := slices.DeleteFunc(r.passes(blocks), func(pass []int) bool { return pass[0] >= r.end })
+	return slices.Concat(needed...)
+}
+
+// passes divides blocks into groups whose sums fit in memory together.
+func (r *refiner) passes(blocks []int) (groups [][]int) {
+	for len(blocks) > 0 {
+		n := r.fitting(blocks)
+		groups, blocks = append(groups, blocks[:n]), blocks[n:]
+	}
+	return groups
 }
 
 // fitting returns how many of some blocks have room for their sums at a time, at least one. The
@@ -89,19 +131,16 @@ func (r *refiner) fitting(blocks []int) int {
 	return len(blocks)
 }
 
-// addGradients adds the windows [from,to) to the sums of blocks.
-func (r *refiner) addGradients(ctx context.Context, b *bank.Bank, blocks []int, windows [][]int32, from, to int) error {
+// addGradients adds windows[from:] to the sums of blocks.
+func (r *refiner) addGradients(ctx context.Context, b *bank.Bank, blocks []int, windows [][]int32, from int, progress func(done int)) error {
 	modules, runs := r.config.BranchModules(), map[string]int{}
 	for _, m := range modules {
 		if slices.Contains(blocks, m.Block) {
 			runs[m.Name] = runOf(m)
 		}
 	}
-	progress := func(done int) {
-		r.report(payload.Progress{Done: int64(from + done), Total: int64(len(windows)), Unit: "windows", Note: payload.NoteGradients})
-	}
 	progress(0)
-	grams, err := r.tracer.OutputGrams(ctx, windows[from:to], uint64(from+1)<<48, func(module string) int { return runs[module] }, progress)
+	grams, err := r.tracer.OutputGrams(ctx, windows[from:], uint64(from+1)<<48, func(module string) int { return runs[module] }, progress)
 	if err != nil {
 		return err
 	}

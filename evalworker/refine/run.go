@@ -29,6 +29,7 @@ import (
 // it ends at the next point from which nothing is lost, without a verdict; 0 is no limit. The run's
 // bank must have the levels of the mix.
 //
+// A refinement that is on trial ends with a verdict that holds only the prediction.
 // A mix whose refined form cannot be stored, or is not finite, gets a verdict that says so.
 func Do(ctx context.Context, h *host.Host, r *rundir.Run, number int, limit time.Duration, report payload.Reporter) (*payload.Verdict, error) {
 	all, err := r.ReadRefinings()
@@ -48,6 +49,7 @@ func Do(ctx context.Context, h *host.Host, r *rundir.Run, number int, limit time
 	defer h.Pool.Release(held)
 	of := all[number]
 	w := Work{Levels: r.Assignment(of.Candidate), Scratch: filepath.Join(r.Folder, jobdir.Refining), Memory: 2 * h.Options.Cache / int64(h.Options.Slots)}
+	w.head, w.trialBlocks, w.onTrial = of.Head, of.TrialBlocks, of.OnTrial()
 	if w.Slot, err = h.Pool.Differentiable(held); err != nil {
 		return nil, err
 	}
@@ -57,30 +59,58 @@ func Do(ctx context.Context, h *host.Host, r *rundir.Run, number int, limit time
 	if w.Into, err = h.OpenBank(r.RefinedDir(of.Bank), of.Bank); err != nil {
 		return nil, err
 	}
-	took := startClock(filepath.Join(w.Scratch, fmt.Sprintf("%06d", number)))
-	complete := false
-	if w.Windows, err = windowsOf(ctx, r, of, w, took, report); err == nil {
-		complete, err = w.Do(ctx, func() bool { return took.save() > limit && limit > 0 }, report)
-	}
-	v := &payload.Verdict{}
-	if complete {
-		v.Seconds = took.seconds()
-		err = judge(ctx, h, r, w, v, all[:number], of.Levels, report)
-	}
+	v, err := w.verdict(ctx, h, r, all[:number+1], limit, report)
 	switch {
 	case errors.Is(err, fault.ErrJob), errors.Is(err, fault.ErrNotFinite): // the run has its file all the same
-		v.Failed = err.Error()
-	case err != nil || !complete:
+		v = &payload.Verdict{Failed: err.Error()}
+	case err != nil || v == nil:
 		return nil, err
 	}
-	if number == len(all)-1 { // no other mix waits for the gradients
+	continues := v.Trial != nil && !v.Trial.Stopped
+	if number == len(all)-1 && !continues { // no other mix waits for the gradients
 		_ = durable.RemoveAll(w.Scratch) // Plan tries again, if the run's own folder is this one
 	}
 	return v, nil
 }
 
+// verdict works on the last of some refinements and judges it. It returns nil if the time is up.
+func (w Work) verdict(ctx context.Context, h *host.Host, run *rundir.Run, all rundir.Refinings, limit time.Duration, report payload.Reporter) (*payload.Verdict, error) {
+	number, seqLen := len(all)-1, run.Prepared.SeqLen
+	of := all[number]
+	took := startClock(filepath.Join(w.Scratch, fmt.Sprintf("%06d", number)))
+	r, err := w.begin(of.Windows(), seqLen, report)
+	if err != nil {
+		return nil, err
+	}
+	// The held-out windows are left for figures that no choice depends on.
+	unseen, err := run.Windows(rundir.PartSearch)
+	if err != nil {
+		return nil, err
+	}
+	unseen = unseen.Pick(unseen.Spread(jobs.MinWindows))
+	r.meter.total[stepWriting] = float64(writingPasses * of.Written * seqLen)
+	r.meter.total[stepJudging] = float64(judgePasses * tokensOf(unseen.Tokens))
+	if w.onTrial {
+		r.meter.total[stepJudging] *= float64(r.end) / float64(r.config.Layers)
+	}
+	if r.Windows, err = windowsOf(ctx, run, of, w, took, r.meter); err != nil {
+		return nil, err
+	}
+	r.meter.done[stepWriting] = r.meter.total[stepWriting]
+	complete, err := r.run(ctx, func() bool { return took.save() > limit && limit > 0 })
+	if err != nil || !complete {
+		return nil, err
+	}
+	if w.onTrial {
+		trial, err := r.predict(ctx, run, unseen.Tokens)
+		return &payload.Verdict{Trial: trial}, err
+	}
+	v := &payload.Verdict{Seconds: took.seconds()}
+	return v, r.judge(ctx, h, run, unseen, v, all)
+}
+
 // windowsOf returns the windows of a refining, some of which the model may have to write now.
-func windowsOf(ctx context.Context, r *rundir.Run, of rundir.Refining, w Work, took *clock, report payload.Reporter) ([][]int32, error) {
+func windowsOf(ctx context.Context, r *rundir.Run, of rundir.Refining, w Work, took *clock, m *meter) ([][]int32, error) {
 	windows, err := givenWindows(r)
 	if err != nil {
 		return nil, err
@@ -99,7 +129,7 @@ func windowsOf(ctx context.Context, r *rundir.Run, of rundir.Refining, w Work, t
 			if done%(8*seqLen) == 0 {
 				took.save()
 			}
-			report(payload.Progress{Done: int64(done), Total: int64(of.Written * seqLen), Unit: "tokens", Note: payload.NoteWriting})
+			m.at(stepWriting, float64(done)/float64(of.Written*seqLen), payload.NoteWriting)
 		})
 		if err != nil {
 			return nil, err
@@ -113,31 +143,28 @@ func windowsOf(ctx context.Context, r *rundir.Run, of rundir.Refining, w Work, t
 	return append(windows, written.Tokens...), err
 }
 
-// judge sets the KL divergences of a verdict, on windows of the search. The held-out ones are left
-// for figures that no choice depends on.
-func judge(ctx context.Context, h *host.Host, r *rundir.Run, w Work, v *payload.Verdict, earlier rundir.Refinings, levels string, report payload.Reporter) error {
-	part, err := r.Windows(rundir.PartSearch)
-	if err != nil {
-		return err
-	}
-	part = part.Pick(part.Spread(jobs.MinWindows))
-	kl := func(b *bank.Bank) (float64, error) {
-		variants, err := host.Variants(r, w.Slot, []level.Assignment{w.Levels}, b)
+// judge sets the KL divergences in the verdict of the last of some refinements.
+func (r *refiner) judge(ctx context.Context, h *host.Host, run *rundir.Run, unseen corpus.Windows, v *payload.Verdict, all rundir.Refinings) (err error) {
+	kl := func(b *bank.Bank, pass float64) (float64, error) {
+		variants, err := host.Variants(run, r.Slot, []level.Assignment{r.Levels}, b)
 		if err != nil {
 			return 0, err
 		}
-		s, err := score.Windows(ctx, h, w.Slot, part, variants[0], true, func(p payload.Progress) { p.Note = payload.NoteJudging; report(p) })
+		s, err := score.Windows(ctx, h, r.Slot, unseen, variants[0], true, func(p payload.Progress) {
+			r.meter.at(stepJudging, (pass+float64(p.Done)/float64(p.Total))/2, payload.NoteJudging)
+		})
 		if err != nil {
 			return 0, err
 		}
 		return s.Means().KL.Value, nil
 	}
+	earlier, levels := all[:len(all)-1], all[len(all)-1].Levels
 	if at := slices.IndexFunc(earlier, func(e rundir.Refining) bool { return e.Levels == levels && e.Verdict != nil && e.Verdict.Failed == "" }); at >= 0 {
 		v.Before = earlier[at].Verdict.Before
-	} else if v.Before, err = kl(w.From); err != nil {
+	} else if v.Before, err = kl(r.From, 0); err != nil {
 		return err
 	}
-	v.After, err = kl(w.Into)
+	v.After, err = kl(r.Into, 1)
 	return err
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"slices"
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/builder"
@@ -34,6 +35,10 @@ type Work struct {
 	// refined on one text. The caller removes it.
 	Scratch string
 	Memory  int64 // bytes for the Gram matrices of gradients; those of one block are always taken
+
+	head        bool // The last matrix compensates for a tied head.
+	trialBlocks int  // So many blocks use the gradients of only a few windows.
+	onTrial     bool // The work ends after those blocks.
 }
 
 // refiner is a call of [Work.Do].
@@ -42,29 +47,55 @@ type refiner struct {
 	tracer  evaluator.Tracer
 	config  model.Config
 	byBlock [][]model.Module // those that are built again; the head counts as the last block
-	report  payload.Reporter
+	end     int              // the first block that this call does not refine
+	work    []float64        // for each block before end; see [blockWork]
+	meter   *meter
 }
 
 // Do refines the blocks that Into lacks, in order. It ends early, after a block, if enough returns
 // true, and reports whether Into is complete. The levels do not depend on where it was stopped or
 // killed before, nor on threads and memory.
 func (w Work) Do(ctx context.Context, enough func() bool, report payload.Reporter) (complete bool, err error) {
-	r := &refiner{Work: w, report: report}
-	var ok bool
-	if r.tracer, ok = w.Slot.Evaluator.(evaluator.Tracer); !ok {
-		return false, fault.Job("refine: only evaluator %s can refine a model", evaluator.Engine)
-	}
-	if err := r.divide(); err != nil {
+	r, err := w.begin(len(w.Windows), tokensOf(w.Windows)/max(1, len(w.Windows)), report)
+	if err != nil {
 		return false, err
 	}
+	return r.run(ctx, enough)
+}
+
+// begin returns a refiner for so many windows of seqLen tokens, which need not exist yet.
+func (w Work) begin(windows, seqLen int, report payload.Reporter) (*refiner, error) {
+	tracer, ok := w.Slot.Evaluator.(evaluator.Tracer)
+	if !ok {
+		return nil, fault.Job("refine: only evaluator %s can refine a model", evaluator.Engine)
+	}
+	r := &refiner{Work: w, tracer: tracer, meter: &meter{report: report}}
+	if err := r.divide(); err != nil {
+		return nil, err
+	}
+	r.end = len(r.byBlock)
+	if w.onTrial {
+		r.end, r.meter.prefix = min(r.end, w.trialBlocks), payload.NoteTrial
+	}
+	r.work = blockWork(r.config, windows*seqLen)[:r.end]
+	r.meter.total[stepBlocks] = sum(r.work)
+	passes := len(r.passes(r.coupledBlocks(0)))
+	r.meter.total[stepGradients] = gradientPasses * float64(passes*gradientWindows(windows, w.onTrial)*seqLen)
+	return r, nil
+}
+
+// run is [Work.Do] for the blocks before end.
+func (r *refiner) run(ctx context.Context, enough func() bool) (complete bool, err error) {
 	next := 0
-	for next < len(r.byBlock) && len(r.lacking(next)) == 0 {
+	for next < r.end && len(r.lacking(next)) == 0 {
 		next++
 	}
-	if next == len(r.byBlock) {
+	r.meter.done[stepBlocks] = sum(r.work[:next])
+	if next == r.end {
+		r.meter.done[stepGradients] = r.meter.total[stepGradients]
 		return true, nil
 	}
-	w.Slot.Trim()
+	r.Slot.Trim()
 	gradients, complete, err := r.gradients(ctx, next, enough)
 	if gradients != nil {
 		defer func() { err = errors.Join(err, gradients.Close()) }()
@@ -75,26 +106,38 @@ func (w Work) Do(ctx context.Context, enough func() bool, report payload.Reporte
 	return r.walk(ctx, gradients, next, enough)
 }
 
+// rebuilt returns the matrices that refinement builds again, by block. The head comes last.
+func rebuilt(c model.Config, levels level.Assignment) [][]model.Module {
+	byBlock := make([][]model.Module, c.Layers+1)
+	add := func(m model.Module) {
+		if Improves(levels[m.Name].Weights()) {
+			byBlock[m.Block] = append(byBlock[m.Block], m)
+		}
+	}
+	dropped := func(unit string) bool { return levels[unit] == level.Drop }
+	for _, br := range c.Branches() {
+		if dropped(br.Name) || c.Silent(br, dropped) {
+			continue
+		}
+		for _, m := range br.Modules {
+			add(m)
+		}
+	}
+	if !c.TieEmbeddings {
+		add(model.Module{Name: c.HeadUnit(), Block: c.Layers})
+	}
+	return byBlock
+}
+
 // divide finds the matrices that are built again, and copies the levels of all others.
 func (r *refiner) divide() error {
 	r.config = r.Slot.Config()
-	r.byBlock = make([][]model.Module, r.config.Layers+1)
-	read, silent := map[string]model.Module{}, func(module string) bool { return r.Levels[module] == level.Drop }
-	for _, br := range r.config.Branches() {
-		for _, m := range br.Modules {
-			if r.Levels[br.Name] != level.Drop && !r.config.Silent(br, silent) {
-				read[m.Name] = m
-			}
-		}
-	}
-	if c := r.config; !c.TieEmbeddings {
-		read[c.HeadUnit()] = model.Module{Name: c.HeadUnit(), Block: c.Layers}
-	}
+	r.byBlock = rebuilt(r.config, r.Levels)
+	all := slices.Concat(r.byBlock...)
 	for _, matrix := range r.config.Matrices() {
 		l := r.Levels[matrix.Name].Weights()
-		if m, ok := read[matrix.Name]; ok && Improves(l) {
-			r.byBlock[m.Block] = append(r.byBlock[m.Block], m)
-		} else if l.Calibrated() && !r.Into.Has(matrix.Name, l.String()) {
+		again := slices.ContainsFunc(all, func(m model.Module) bool { return m.Name == matrix.Name })
+		if !again && l.Calibrated() && !r.Into.Has(matrix.Name, l.String()) {
 			weights, err := r.From.Weights(matrix.Name, l.String())
 			if err == nil {
 				err = r.Into.Put(matrix.Name, []bank.Entry{{Level: l.String(), Weights: weights}})
@@ -133,29 +176,9 @@ func (r *refiner) walk(ctx context.Context, gradients *bank.Bank, next int, enou
 	if err != nil {
 		return false, err
 	}
-	defer func() { err = errors.Join(err, s.close(complete)) }()
-	build := &builder.Builder{Bank: r.Into, Checkpoint: r.Slot.Checkpoint, Threads: r.Slot.Threads, Edition: level.LatestEdition, ByExpert: true}
-	for ; block < len(r.byBlock); block++ {
-		note := func(what string) {
-			r.report(payload.Progress{Done: int64(block), Total: int64(len(r.byBlock)), Unit: "blocks", Note: what})
-		}
-		note("")
-		lacking := r.lacking(block)
-		outputs, err := r.outputs(gradients, block, lacking)
-		if err != nil {
-			return false, err
-		}
-		v, err := r.variant()
-		if err != nil {
-			return false, err
-		}
-		err = r.tracer.Retrace(ctx, r.Windows, s, block, v, func(module string) bool { return lacking[module].Stored() }, func(sums evaluator.Deviation) (model.Variant, error) {
-			if err := build.Refine(ctx, lacking, sums, outputs, note); err != nil {
-				return nil, err
-			}
-			return r.variant()
-		})
-		if err != nil {
+	defer func() { err = errors.Join(err, s.close(complete && !r.onTrial)) }()
+	for ; block < r.end; block++ {
+		if err := r.refineBlock(ctx, gradients, s, block); err != nil {
 			return false, fmt.Errorf("refine: block %d: %w", block, err)
 		}
 		if block < r.config.Layers {
@@ -168,6 +191,40 @@ func (r *refiner) walk(ctx context.Context, gradients *bank.Bank, next int, enou
 		}
 	}
 	return true, nil
+}
+
+// refineBlock builds the levels that a block lacks, and takes the hidden states through it.
+func (r *refiner) refineBlock(ctx context.Context, gradients *bank.Bank, s *streams, block int) error {
+	note := fmt.Sprintf("block %d of %d", block+1, min(r.end, r.config.Layers))
+	if block == r.config.Layers {
+		note = "output head"
+	}
+	r.meter.at(stepBlocks, sum(r.work[:block])/sum(r.work), note)
+	lacking := r.lacking(block)
+	outputs, err := r.outputs(gradients, block, lacking)
+	if err != nil {
+		return err
+	}
+	v, err := r.variant()
+	if err != nil {
+		return err
+	}
+	build := &builder.Builder{Bank: r.Into, Checkpoint: r.Slot.Checkpoint, Threads: r.Slot.Threads, Edition: level.LatestEdition, ByExpert: true}
+	head := v[r.config.HeadUnit()].Weights
+	want := func(module string) bool { return lacking[module].Stored() }
+	err = r.tracer.Retrace(ctx, r.Windows, s, block, v, want, func(sums evaluator.Deviation) (model.Variant, error) {
+		if r.head && head != nil && sums.Residual != nil {
+			if err := build.CompensateHead(ctx, sums, head, r.Windows); err != nil {
+				return nil, err
+			}
+		}
+		if err := build.Refine(ctx, lacking, sums, outputs, func(matrix string) { r.meter.say(note + ": " + matrix) }); err != nil {
+			return nil, err
+		}
+		return r.variant()
+	})
+	r.meter.at(stepBlocks, sum(r.work[:block+1])/sum(r.work), note)
+	return err
 }
 
 // tokensOf returns the number of tokens in some windows.

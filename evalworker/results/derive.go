@@ -344,6 +344,7 @@ func (p *reportBuilder) baselines() []front.Baseline {
 func (p *reportBuilder) compressed(phenotype string, c search.Candidate) front.Compressed {
 	s, id := p.run.Space, front.PointID(phenotype)
 	out := front.Compressed{ID: id, Levels: phenotype, Config: configFile(id), Size: p.run.Size(c), Bits: s.BitsPerWeight(c), Removed: s.Removed(c), Refined: p.refined(phenotype)}
+	out.RefinementTrial = p.refinings.Trial(phenotype)
 	p.candidates[phenotype] = c
 	if f := p.final[phenotype]; f != nil {
 		out.HeldOut = p.measuredHeldOut(f.score, f.answers)

@@ -23,12 +23,24 @@ type Refining struct {
 	Given     int              `json:"given"`   // windows of the job's text
 	Written   int              `json:"written"` // windows that the model writes itself
 	Bank      bank.Header      `json:"bank"`
+	// Head is set if the last matrix compensates for a tied head. Earlier versions did not do that.
+	Head bool `json:"head,omitempty"`
+	// TrialBlocks is the number of blocks that are refined first, as a trial. It is 0 if there is none.
+	TrialBlocks int `json:"trial_blocks,omitempty"`
+	// Trial is nil until the trial has ended.
+	Trial *payload.RefinementTrial `json:"trial,omitempty"`
 	// Verdict is nil until the mix is refined.
 	Verdict *payload.Verdict `json:"verdict,omitempty"`
 }
 
 // Windows returns the number of windows of the text.
 func (r Refining) Windows() int { return r.Given + r.Written }
+
+// OnTrial reports whether the next step of the refinement is its trial.
+func (r Refining) OnTrial() bool { return r.TrialBlocks > 0 && r.Trial == nil && r.Verdict == nil }
+
+// Stopped reports whether the refinement has ended with its trial.
+func (r Refining) Stopped() bool { return r.Trial != nil && r.Trial.Stopped }
 
 // Refinings is the content of jobdir.Refinings, in the order in which they were planned.
 type Refinings []Refining
@@ -55,6 +67,21 @@ func (all Refinings) Best(levels string) (best *Refining) {
 		}
 	}
 	return best
+}
+
+// Trial returns the result of the trial of a mix, given its phenotype, or nil if there is none. A
+// stop no longer counts once a later refinement of the mix is planned.
+func (all Refinings) Trial(levels string) (trial *payload.RefinementTrial) {
+	for _, r := range all {
+		switch {
+		case r.Levels != levels:
+		case r.Trial != nil:
+			trial = new(*r.Trial)
+		case trial != nil:
+			trial.Stopped = false
+		}
+	}
+	return trial
 }
 
 // Banks returns the banks of the forms that stand for their mixes, by phenotype; nil if there are

@@ -45,10 +45,10 @@ func TestLimits(t *testing.T) {
 		return now
 	}
 	require.Equal(t, job, limited())
-	require.NoError(t, Limit(folder, 3000, time.Hour))
+	require.NoError(t, Limit(folder, Limits{Budget: 3000, Time: time.Hour}))
 	want := job
 	want.Budget, want.Time = 3000, time.Hour
 	require.Equal(t, want, limited())
-	require.NoError(t, Limit(folder, 1000, 0))
+	require.NoError(t, Limit(folder, Limits{Budget: 1000}))
 	require.Equal(t, job, limited())
 }

@@ -10,7 +10,7 @@ import (
 
 // Values of Run.Refine beside a number of tokens.
 const (
-	RefineAuto = "auto" // on the calibration text, and on more if Run.Time allows
+	RefineAuto = "auto" // on the calibration text if a trial predicts enough gain, and on more if Run.Time allows
 	RefineNone = "none"
 )
 
@@ -19,6 +19,10 @@ const MostRefineTokens = 1 << 20
 
 // Refines reports whether the job asks for its answers to be refined.
 func (j Run) Refines() bool { return j.Refine != "" && j.Refine != RefineNone }
+
+// ForcesRefinement reports whether the job names a number of tokens to refine on. Such a job is
+// refined without a trial, and so is one with a time limit.
+func (j Run) ForcesRefinement() bool { return j.Refines() && j.Refine != RefineAuto }
 
 // RefineTokens returns the number of tokens that a valid job first refines on, at most.
 func (j Run) RefineTokens() int64 {

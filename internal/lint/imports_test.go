@@ -115,7 +115,7 @@ var arrows = map[string][]string{
 	"internal/float16":                 {},
 	"internal/jobdir":                  {},
 	"evalworker/forecast":              {"bank", "evalworker/builder", "evalworker/corpus", "evalworker/evaluator", "evalworker/host", "evalworker/inputs", "evalworker/price", "evalworker/refine", "evalworker/results", "evalworker/rundir", "evalworker/score", "evalworker/selftext", "export", "internal/jobdir", "internal/jobs", "internal/kernel", "level", "model", "search", "workflows/payload"},
-	"evalworker/front":                 {"evalworker/writer", "export", "internal/durable", "internal/fault", "internal/jobdir", "internal/jobs", "objective", "search"},
+	"evalworker/front":                 {"evalworker/writer", "export", "internal/durable", "internal/fault", "internal/jobdir", "internal/jobs", "objective", "search", "workflows/payload"},
 	"evalworker/host":                  {"bank", "evalworker/evaluator", "evalworker/evaluator/llama", "evalworker/rundir", "internal/fault", "internal/jobs", "level", "model", "search", "workflows/payload"},
 	"evalworker/importer":              {"bank", "internal/durable", "internal/packed", "internal/safetensors", "level", "model", "workflows/payload"},
 	"evalworker/inputs":                {"evalworker/speed", "bank", "evalworker/builder", "evalworker/corpus", "evalworker/evaluator", "evalworker/evaluator/llama", "evalworker/host", "evalworker/price", "evalworker/rundir", "evalworker/selftext", "evalworker/task", "evalworker/training", "internal/durable", "internal/fault", "internal/generaltext", "internal/hub", "internal/jobdir", "internal/jobs", "level", "model", "model/imatrix", "search", "space", "workflows/payload"},

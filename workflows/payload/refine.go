@@ -37,6 +37,33 @@ type Refining struct {
 	// longer, since a part of it is of no use.
 	Fits    bool     `json:"fits,omitempty"`
 	Verdict *Verdict `json:"verdict,omitempty"` // nil until it has ended
+	// Trial is the result of the trial after which the refinement continues, if there was one.
+	Trial *RefinementTrial `json:"trial,omitempty"`
+}
+
+// MinRefinementGain is the predicted gain below which refinement stops, unless the user forces it.
+const MinRefinementGain = 0.08
+
+// RefinementTrial is the result of refining only the first blocks of a model.
+type RefinementTrial struct {
+	// Gain is the fraction by which refining the whole model is predicted to lower its KL divergence.
+	Gain float64 `json:"predicted_gain"`
+	// Stopped is set if the gain is too small and the user has not forced the refinement since.
+	Stopped bool  `json:"stopped"`
+	Tokens  int64 `json:"tokens"` // The blocks were refined on so many tokens.
+}
+
+// String returns the prediction as a sentence without a period, and says how to overrule a stop.
+func (t RefinementTrial) String() string {
+	gain := "no gain"
+	if percent := int(100 * t.Gain); percent > 0 {
+		gain = fmt.Sprintf("%d %% lower KL divergence", percent)
+	}
+	text := "a trial on the first blocks predicts " + gain
+	if !t.Stopped {
+		return text
+	}
+	return fmt.Sprintf("%s (the minimum is %.0f %%); to refine anyway, add --resume --refine %d", text, 100*MinRefinementGain, t.Tokens)
 }
 
 // String says in a line what has come of the refining.
@@ -47,6 +74,8 @@ func (r Refining) String() string {
 		return text
 	case v.Failed != "":
 		return text + " failed, so the model is unchanged: " + v.Failed
+	case v.Trial != nil:
+		return fmt.Sprintf("%s: %v", text, v.Trial)
 	case v.Better():
 		return fmt.Sprintf("%s: KL divergence is %.0f %% lower than before refinement, on the search text", text, 100*(1-v.After/v.Before))
 	default:
@@ -74,14 +103,22 @@ type Verdict struct {
 	Failed string  `json:"failed,omitempty"` // why there is no refined form
 	// Seconds is how long the work took, without the time that it lay still.
 	Seconds float64 `json:"seconds"`
+	// Trial is set in place of the other fields if only the trial of the refinement has ended.
+	Trial *RefinementTrial `json:"trial,omitempty"`
 }
 
 // Better reports whether refining has improved the mix.
 func (v Verdict) Better() bool { return v.Failed == "" && v.After < v.Before }
 
-// Notes of the progress of workflows.ActivityRefine before and after it counts blocks.
+// UnitWork is the unit of the progress of workflows.ActivityRefine, in all of its steps. It is the
+// time to score one token, as in [Work].
+const UnitWork = "work units"
+
+// Notes of the progress of workflows.ActivityRefine before and after the blocks.
 const (
 	NoteWriting   = "the model writes its text"
 	NoteGradients = "gradients"
 	NoteJudging   = "comparing"
+	// NoteTrial begins all notes of a trial. Its progress counts only the work of the trial.
+	NoteTrial = "trial: "
 )

@@ -61,7 +61,7 @@ func TestJobsThatStandStill(t *testing.T) {
 		}
 	}
 	stopped := filepath.Join(env["PARETOPRESS_DATA"], "runs", "stopped")
-	if err := jobs.Limit(stopped, 250_000, 0); err != nil {
+	if err := jobs.Limit(stopped, jobs.Limits{Budget: 250_000}); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(stopped, catalog.StateInterrupted), nil, 0o644); err != nil {

@@ -163,7 +163,7 @@ func jobFlags(f *pflag.FlagSet, j *jobs.Run) {
 		"(default: depends on --budget)")
 	durationVar(f, &j.Time, "time", "time to spend improving the initial file, such as 2h or 1d; the run refines it "+
 		"on as much text as the time allows, and also searches if that is likely to help (default: search once "+
-		"and refine on the calibration data)")
+		"and refine on the calibration data if that pays)")
 	f.StringVar(&j.Fold, "fold", j.Fold, "whether to fold scales into the normalization weights of a GGUF file: "+
 		"auto does so where large activations would cost llama.cpp precision; use none if the file must work with "+
 		"adapters trained for the original (default auto, or none with --rotate or --import)")
@@ -171,8 +171,10 @@ func jobFlags(f *pflag.FlagSet, j *jobs.Run) {
 		"quantization error (dense Llama and Qwen3 models only); the file needs llama.cpp 0.7.0 or later, and "+
 		"older runtimes may generate nonsense")
 	f.StringVar(&j.Refine, "refine", j.Refine, "number of `tokens` for refinement, which quantizes the selected "+
-		"model again so that each matrix compensates for the errors before it: a number such as 64k, auto (the "+
-		"calibration data, or more with --time) or none (default auto, or none with --heal, with a method other "+
+		"model again so that each matrix compensates for the errors before it: a number such as 64k (always "+
+		"refines), auto (uses the calibration data, and stops if a trial on the first blocks predicts less than 8 % "+
+		"lower KL divergence, unless --time is given) "+
+		"or none (default auto, or none with --heal, with a method other "+
 		"than guided, or without a target size)")
 	tokensVar(f, &j.Budget, "budget", "total number of tokens that the search may evaluate candidates on, such as "+
 		"2M (default: for guided, --calibration-tokens plus 48 windows, or unlimited with --time; for other "+

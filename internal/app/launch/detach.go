@@ -150,7 +150,7 @@ func (ln *Launcher) detachFolder(ctx context.Context, p resolve.RunPlan) error {
 	}
 	defer b.Close()
 	if p.Relimited {
-		err = jobs.Limit(p.Folder, p.Job.Budget, p.Job.Time)
+		err = jobs.Limit(p.Folder, p.Job.Limits())
 	}
 	if err = errors.Join(err, ln.recordPlace(ctx, b, p.Location), ln.keepStore(p.Folder)); err != nil {
 		return err

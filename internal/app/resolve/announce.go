@@ -62,7 +62,7 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	if err := CheckDisks(p.Job.Bank, f.Disk, p.Folder, on.Files); err != nil {
 		return err
 	}
-	rs.Say("expect  %s", ForecastText(f, p.Quick))
+	rs.Say("expect  %s", ForecastText(f, p))
 	if note := TextNote(f.Text); note != "" {
 		rs.Say("note    %s", note)
 	}

@@ -19,14 +19,18 @@ func (rs *Resolver) Forecast(ctx context.Context, p RunPlan) (forecast.Forecast,
 
 // ForecastText formats a forecast: when the first answer is there, and what follows unless the run
 // is quick.
-func ForecastText(f forecast.Forecast, quick bool) string {
-	if quick {
+func ForecastText(f forecast.Forecast, p RunPlan) string {
+	if p.Quick {
 		return fmt.Sprintf("the file after about %s", ui.About(f.Text+f.Levels))
 	}
 	if f.Refine > 0 {
-		return fmt.Sprintf("the initial result after about %s, then about %s to refine it and %s to measure its "+
+		condition := ""
+		if p.Job.Time == 0 && !p.Job.ForcesRefinement() {
+			condition = " (unless a short trial predicts little gain)"
+		}
+		return fmt.Sprintf("the initial result after about %s, then about %s to refine it%s and %s to measure its "+
 			"quality; if a search is worthwhile, it adds up to %s",
-			ui.About(f.Text+f.Levels), ui.About(f.Refine), ui.About(f.HeldOut), ui.About(f.Search))
+			ui.About(f.Text+f.Levels), ui.About(f.Refine), condition, ui.About(f.HeldOut), ui.About(f.Search))
 	}
 	if f.Search == 0 {
 		return fmt.Sprintf("the file after about %s, then %s to measure its quality", ui.About(f.Text+f.Levels), ui.About(f.HeldOut))

@@ -20,10 +20,10 @@ func TestTextNote(t *testing.T) {
 
 func TestForecastText(t *testing.T) {
 	f := forecast.Forecast{Levels: 130 * time.Second, Search: 90 * time.Minute, HeldOut: 12 * time.Second}
-	if got, want := ForecastText(f, true), "the file after about 2m"; got != want {
+	if got, want := ForecastText(f, RunPlan{Quick: true}), "the file after about 2m"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if got, want := ForecastText(f, false), "the initial result after about 2m, then up to 1.5h to search for a better one and 12s to measure its quality"; got != want {
+	if got, want := ForecastText(f, RunPlan{}), "the initial result after about 2m, then up to 1.5h to search for a better one and 12s to measure its quality"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

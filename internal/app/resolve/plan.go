@@ -41,7 +41,7 @@ type RunPlan struct {
 	requested bool     // the request has decided named, which otherwise comes from the run directory
 	replaces  []string // folders of the runs that have written to that path so far
 
-	Relimited bool // the budget or the time is not the one that the run had
+	Relimited bool // its [jobs.Limits] are not those that the run had
 	moved     bool // its models are at other places than its folder says
 	verified  bool // it is done, and its files have just been compared with their checksums
 }
@@ -66,7 +66,7 @@ func (p RunPlan) NoteLimits() error {
 	if err := catalog.NoteQuick(p.Folder, p.Quick); err != nil || !p.Relimited {
 		return err
 	}
-	return jobs.Limit(p.Folder, p.Job.Budget, p.Job.Time)
+	return jobs.Limit(p.Folder, p.Job.Limits())
 }
 
 // Start starts the run's workflow or attaches to it.
@@ -148,8 +148,9 @@ func (rs *Resolver) planNamed(ctx context.Context, r RunRequest) (p RunPlan, err
 	if e != nil || folder == "" {
 		return RunPlan{}, cmp.Or(e, err)
 	}
-	r.Job = jobs.Run{Budget: r.Job.Budget, Time: r.Job.Time, Workers: r.Job.Workers, FitnessLimit: r.Job.FitnessLimit}
-	r.Out, r.given = folder, slices.DeleteFunc(slices.Clone(r.Typed), func(key string) bool { return !slices.Contains(limitKeys, key) })
+	r.Job = jobs.Run{Budget: r.Job.Budget, Time: r.Job.Time, Refine: r.Job.Refine, Workers: r.Job.Workers, FitnessLimit: r.Job.FitnessLimit}
+	limits := changeableKeys(jobs.RefineAuto, r.Job)
+	r.Out, r.given = folder, slices.DeleteFunc(slices.Clone(r.Typed), func(key string) bool { return !slices.Contains(limits, key) })
 	if p, err = rs.planResume(ctx, r.Request); gone(p.Job.Model) || gone(p.Job.Teacher) {
 		p.Job, p.moved = p.Job.At(job.Model, job.Teacher), true
 	}

@@ -17,8 +17,15 @@ import (
 	"github.com/paretopress/paretopress/internal/jobs"
 )
 
-// limitKeys are the flags of a job that may be others when it is resumed.
-var limitKeys = []string{"budget", "time", "workers", "fitness-limit"}
+// changeableKeys returns the flags that may differ when a run is resumed as the job now. A run whose
+// refine setting began as auto can be given a number of tokens, which overrules its trial.
+func changeableKeys(refine string, now jobs.Run) []string {
+	keys := []string{"budget", "time", "workers", "fitness-limit"}
+	if refine == jobs.RefineAuto && now.ForcesRefinement() {
+		keys = append(keys, "refine")
+	}
+	return keys
+}
 
 // planGiven is planNamed, but --resume begins a job that is named and has not begun: so one command
 // does for every night.
@@ -37,7 +44,7 @@ func (rs *Resolver) planGiven(ctx context.Context, r RunRequest) (RunPlan, error
 	return rs.planNamed(ctx, r)
 }
 
-// findAlike returns the folder of a run that differs from job in its budget and its time only, or
+// findAlike returns the folder of a run that differs from job in its [jobs.Limits] only, or
 // in the names of models that are the same, or an empty string. A run of an earlier state of the
 // job's files is none.
 func (rs *Resolver) findAlike(ctx context.Context, job jobs.Run) (string, error) {
@@ -60,6 +67,9 @@ func (rs *Resolver) findAlike(ctx context.Context, job jobs.Run) (string, error)
 		}
 		like := old.Named(folder)
 		like.Budget, like.Time, like.Model, like.Teacher = job.Budget, job.Time, job.Model, job.Teacher
+		if slices.Contains(changeableKeys(old.Refine, job), "refine") {
+			like.Refine = job.Refine
+		}
 		if key, err := like.Key(); err != nil || !slices.Contains(want, string(key)) {
 			continue
 		}
@@ -77,7 +87,7 @@ func (rs *Resolver) findAlike(ctx context.Context, job jobs.Run) (string, error)
 	return "", nil
 }
 
-// planResume reads everything from the folder of an earlier run, except the budget, the time and
+// planResume reads everything from the folder of an earlier run, except its [jobs.Limits] and
 // the number of workers, which may be given again. Other settings, on the command line or in a
 // job's file, must match the run's.
 func (rs *Resolver) planResume(ctx context.Context, r Request[jobs.Run]) (p RunPlan, err error) {
@@ -85,7 +95,8 @@ func (rs *Resolver) planResume(ctx context.Context, r Request[jobs.Run]) (p RunP
 	if p.Plan, err = (shape[jobs.Run]{kind: catalog.Run, read: jobs.ReadRun}).find(rs, r.Out); err != nil {
 		return p, err
 	}
-	if err := rs.sameJob(ctx, &p, r); err != nil {
+	limitKeys := changeableKeys(p.Job.Refine, r.Job)
+	if err := rs.sameJob(ctx, &p, r, limitKeys); err != nil {
 		return p, err
 	}
 	if p.Job, err = p.Job.Limited(p.Folder); err != nil {
@@ -99,7 +110,7 @@ func (rs *Resolver) planResume(ctx context.Context, r Request[jobs.Run]) (p RunP
 			field.Set(given)
 		}
 	}
-	p.Relimited = p.Job.Budget != was.Budget || p.Job.Time != was.Time
+	p.Relimited = p.Job.Limits() != was.Limits()
 	if err := p.Job.Named(p.Folder).Validate(); err != nil {
 		return p, fault.AsUsage(err)
 	}
@@ -108,7 +119,7 @@ func (rs *Resolver) planResume(ctx context.Context, r Request[jobs.Run]) (p RunP
 
 // sameJob returns an error that names the given settings that are others than the run was begun
 // with. Its models may have moved.
-func (rs *Resolver) sameJob(ctx context.Context, p *RunPlan, r Request[jobs.Run]) error {
+func (rs *Resolver) sameJob(ctx context.Context, p *RunPlan, r Request[jobs.Run], limitKeys []string) error {
 	keys := slices.DeleteFunc(slices.Clone(r.given), func(key string) bool { return slices.Contains(limitKeys, key) })
 	r.given = keys
 	given, err := r.Checked(rs.Catalog.Home())
@@ -136,7 +147,7 @@ func (rs *Resolver) sameJob(ctx context.Context, p *RunPlan, r Request[jobs.Run]
 		return err
 	}
 	hint := ""
-	if slices.Contains(keys, "refine") && p.Job.Refines() {
+	if slices.Contains(keys, "refine") && p.Job.ForcesRefinement() {
 		hint = "; use --time to refine it on more text"
 	}
 	return catalog.Taken(fault.BadSetting("resume", "the run in %s was started with %s; omit the settings that differ to "+

@@ -123,7 +123,7 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 	if p.Job.Budget < jobs.NoBudget { // otherwise --time ends it
 		pr.Printf("# search  %s tokens to evaluate candidates, about %.3g multiply-adds\n", ui.Count(cost.SearchTokens), cost.SearchMACs)
 	}
-	pr.Printf("# expect  %s (estimated for this machine)\n", resolve.ForecastText(e.Forecast, p.Quick))
+	pr.Printf("# expect  %s (estimated for this machine)\n", resolve.ForecastText(e.Forecast, p))
 	if note := resolve.TextNote(e.Forecast.Text); note != "" {
 		pr.Printf("# note    %s\n", note)
 	}

@@ -200,6 +200,9 @@ func (pr *Printer) printEnd(p resolve.RunPlan, f front.Front) {
 		if m.Refined != nil {
 			pr.Printf("        %v\n", m.Refined)
 		}
+		if t := m.RefinementTrial; t != nil && t.Stopped {
+			pr.Printf("        not refined: %v\n", t)
+		}
 		for _, line := range c.Lines {
 			if !c.Passed && line[0] == check.LabelProblem {
 				pr.Printf("problem %s\n", line[1])

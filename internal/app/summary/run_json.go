@@ -10,6 +10,7 @@ import (
 	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/report"
+	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // runReport is the result of run with --json.
@@ -47,6 +48,8 @@ type answerReport struct {
 	// Refined says on how much text the answer was refined, and what that gained; absent: it was
 	// not.
 	Refined *front.Refined `json:"refined,omitempty"`
+	// RefinementTrial has the predicted gain of refinement, and says whether that has stopped it.
+	RefinementTrial *payload.RefinementTrial `json:"refinement_trial,omitempty"`
 }
 
 // ifKnown returns the value for a field that is absent from JSON unless it is known.
@@ -62,7 +65,7 @@ func answersOf(p resolve.RunPlan, front front.Front) (all []answerReport) {
 	timings, _ := results.ReadTimings(p.Folder) // without them there is the forecast
 	checks, _ := results.ReadChecks(p.Folder)
 	for _, m := range front.Answers() {
-		a := answerReport{ID: m.ID, Bytes: m.Bytes, Refined: m.Refined}
+		a := answerReport{ID: m.ID, Bytes: m.Bytes, Refined: m.Refined, RefinementTrial: m.RefinementTrial}
 		if m.Decode > 0 {
 			a.Speed = 1e9 / float64(m.Decode)
 		}

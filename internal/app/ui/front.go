@@ -157,6 +157,9 @@ func (con *Console) PrintFront(f front.Front) {
 		if p.Refined != nil {
 			con.Printf("%s was %v; baselines were not refined, unless they have the same configuration\n", p.ID, p.Refined)
 		}
+		if t := p.RefinementTrial; t != nil && t.Stopped {
+			con.Printf("%s was not refined: %v\n", p.ID, t)
+		}
 		if p.Baseline != "" && (choice == "" || !p.Answer) {
 			con.Printf("%s is the baseline %s: the search found nothing better of this size\n", p.ID, p.Baseline)
 		}

@@ -294,28 +294,37 @@ func refineStage(st payload.Status, now time.Time) (at int, part float64, note s
 	if st.Time > 0 && !st.Search.Started.IsZero() {
 		part = now.Sub(st.Search.Started).Seconds() / st.Time.Seconds()
 	}
-	return stageRefine, min(1, part), does + counted
+	return stageRefine, min(1, part), does
 }
 
 // PartOfRefining returns the completed fraction of one refinement and a description, given the note
-// and the completed fraction of its current pass. Each of its four passes counts from zero.
+// and the completed fraction of its activity. A trial counts only its own work.
 func PartOfRefining(note string, part float64) (whole float64, does string) {
+	const trialShare = 0.13
+	does = "refining: "
+	note, trial := strings.CutPrefix(note, payload.NoteTrial)
+	if trial {
+		part, does = trialShare*part, "trying refinement: "
+	}
 	switch note {
 	case payload.NoteWriting:
-		return 0.1 * part, fileStages[stageText].does
+		note = fileStages[stageText].does
 	case payload.NoteGradients:
-		return 0.1 + 0.35*part, "refining: computing gradients"
+		note = "computing gradients"
 	case payload.NoteJudging:
-		return 0.9 + 0.1*part, "refining: comparing with the unrefined model"
+		note = "comparing with the unrefined model"
 	}
-	return 0.45 + 0.45*part, "refining"
+	return part, does + note
 }
 
 // sayRefinings says once on how much text an answer is refined, and what has come of it.
 func (p *Progress) sayRefinings(st payload.Status) {
 	var lines []string
 	for _, r := range st.Refinings {
-		if r.Verdict != nil {
+		if r.Trial != nil && r.Trial.Gain >= payload.MinRefinementGain {
+			lines = append(lines, fmt.Sprintf("refine  %v, so all blocks of %s are refined", r.Trial, r.ID))
+		}
+		if r.Verdict != nil && r.Verdict.Trial == nil {
 			lines = append(lines, "refined configuration "+r.String())
 		} else if r.Fits {
 			lines = append(lines, fmt.Sprintf("refine  refining %s again on %s tokens, as many as the time limit allows", r.ID, Count(r.Tokens)))

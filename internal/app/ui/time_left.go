@@ -124,8 +124,8 @@ func timeToFile(st payload.Status, s step) float64 {
 // timeFromRefining returns the seconds until a run that is being refined has its result. Refinement
 // counts its progress in the units of [payload.Work].
 func timeFromRefining(st payload.Status, s step, now time.Time) float64 {
-	onTrial := strings.HasPrefix(s.Progress.Note, "trial: ") // It may stop after the trial.
-	if onTrial || s.Progress.Unit != "work units" {          // Older workers count each pass by itself.
+	onTrial := strings.HasPrefix(s.Progress.Note, payload.NoteTrial) // It may stop after the trial.
+	if onTrial || s.Progress.Unit != payload.UnitWork {              // Older workers count each pass by itself.
 		return 0
 	}
 	w, current := st.Prepared.Work, st.Refinings[len(st.Refinings)-1]

@@ -1,0 +1,150 @@
+package refine
+
+import (
+	"context"
+	"encoding/binary"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/paretopress/paretopress/bank"
+	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/evalworker/rundir"
+	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/level"
+	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/workflows/payload"
+)
+
+// trialShare says that a trial refines one in so many blocks, rounded up.
+const trialShare = 10
+
+// wholeGain is the gain in KL divergence of a whole refinement, relative to the gain in the hidden
+// states of its trial. The states do not show that errors move to directions that matter less. The
+// ratio was measured for SmolLM2-135M-Instruct at 93.5 MB.
+const wholeGain = 1.2
+
+// trialBlocks returns the number of blocks at the start of a model that its trial covers. Blocks with
+// nothing to refine do not count. It is 0 for a shallow model, because a single block understates
+// the gain and two would take too much of the time.
+func trialBlocks(c model.Config, levels level.Assignment) int {
+	var blocks []int
+	for block, modules := range rebuilt(c, levels)[:c.Layers] {
+		if len(modules) > 0 {
+			blocks = append(blocks, block)
+		}
+	}
+	if len(blocks) <= trialShare {
+		return 0
+	}
+	return blocks[(len(blocks)-1)/trialShare] + 1
+}
+
+// predict judges the blocks of a trial on windows that they were not built from.
+//
+// It compares the errors of the hidden states after these blocks. The KL divergence would need passes
+// through the whole model, and its noise is as large as the gain.
+func (r *refiner) predict(ctx context.Context, run *rundir.Run, windows [][]int32) (*payload.RefinementTrial, error) {
+	var errs [2][]float64
+	for side, b := range []*bank.Bank{r.From, r.Into} {
+		v, err := r.trialVariant(b, run.Prepared.AsLlamaCpp)
+		if err != nil {
+			return nil, err
+		}
+		for i, window := range windows {
+			r.meter.at(stepJudging, float64(side*len(windows)+i)/float64(2*len(windows)), payload.NoteJudging)
+			e, err := r.stateErrors(ctx, window, v)
+			if err != nil {
+				return nil, err
+			}
+			errs[side] = append(errs[side], e...)
+		}
+	}
+	gain := min(1, wholeGain*medianGain(errs[0], errs[1]))
+	return &payload.RefinementTrial{Gain: gain, Stopped: gain < payload.MinRefinementGain, Tokens: int64(tokensOf(r.Windows))}, nil
+}
+
+// medianGain returns the fraction by which the error of the median token has fallen. A mean would
+// follow the few tokens that have huge activations or are routed to other experts.
+func medianGain(before, after []float64) float64 {
+	var gains []float64
+	for i, e := range before {
+		if e > 0 {
+			gains = append(gains, 1-after[i]/e)
+		}
+	}
+	if len(gains) == 0 {
+		return 0
+	}
+	slices.Sort(gains)
+	return gains[len(gains)/2]
+}
+
+// trialVariant returns the blocks of the trial with their levels from a bank.
+//
+// The first blocks also cancel errors of the embeddings, which says nothing about the later blocks.
+// A least-squares correction neither helps nor harms where the error is half as large as the one it
+// was fitted to. The embeddings therefore get half of their error.
+func (r *refiner) trialVariant(b *bank.Bank, asLlamaCpp bool) (model.Variant, error) {
+	levels := maps.Clone(r.Levels)
+	for _, m := range slices.Concat(r.byBlock[r.end:]...) {
+		delete(levels, m.Name)
+	}
+	v, err := r.Slot.Variant(levels, b)
+	if err == nil && asLlamaCpp {
+		v, err = r.Slot.AsLlamaCpp(v, levels)
+	}
+	unit := r.config.EmbeddingUnit()
+	if err != nil || v[unit].Weights == nil {
+		return v, err
+	}
+	original, err := model.Dense(r.Slot.Checkpoint, unit)
+	v[unit] = model.Replacement{Name: "half of " + v[unit].Name, Weights: midpoint{original, v[unit].Weights}}
+	return v, err
+}
+
+// midpoint is the mean of two matrices.
+type midpoint struct {
+	model.Weights
+	other model.Weights
+}
+
+func (m midpoint) DecodeRows(first, n int, dst []float32) {
+	_, cols := m.Shape()
+	dst, other := dst[:n*cols], make([]float32, n*cols)
+	m.Weights.DecodeRows(first, n, dst)
+	m.other.DecodeRows(first, n, other)
+	kernel.Add(dst, other)
+	kernel.Scale(dst, 0.5)
+}
+
+// stateErrors returns the squared error of each token's hidden state after the blocks of the trial.
+func (r *refiner) stateErrors(ctx context.Context, window []int32, v model.Variant) ([]float64, error) {
+	s := make(memoryStreams, evaluator.StreamBytes(r.config, int64(len(window))))
+	for block := range r.end {
+		if err := r.tracer.Retrace(ctx, [][]int32{window}, s, block, v, func(string) bool { return false }, nil); err != nil {
+			return nil, err
+		}
+	}
+	original, variant := s[:len(s)/2], s[len(s)/2:]
+	errs := make([]float64, len(window))
+	for i := range len(window) * r.config.Hidden {
+		d := variant.value(i) - original.value(i)
+		errs[i/r.config.Hidden] += float64(d * d)
+	}
+	if total := sum(errs); math.IsNaN(total) || math.IsInf(total, 0) {
+		return nil, fault.NotFinite("refine: a hidden state after block %d is NaN or infinite", r.end-1)
+	}
+	return errs, nil
+}
+
+// memoryStreams holds the hidden states of one window.
+type memoryStreams []byte
+
+func (s memoryStreams) ReadAt(p []byte, at int64) (int, error)  { return copy(p, s[at:]), nil }
+func (s memoryStreams) WriteAt(p []byte, at int64) (int, error) { return copy(s[at:], p), nil }
+
+func (s memoryStreams) value(i int) float64 {
+	return float64(math.Float32frombits(binary.NativeEndian.Uint32(s[4*i:])))
+}
