@@ -10668,7 +10668,7 @@ loop:
 	RET
 
 // func fitTrialsAVX512(sums *[3][8]float64, x *float64, importance *float64, n int, inverse *[8]float64, offset *[8]float64, low float64, top float64, table *[512]float64)
-// Requires: AVX, AVX2, AVX512DQ, AVX512F, AVX512VL, SSE2
+// Requires: AVX, AVX2, AVX512DQ, AVX512F, AVX512VL
 TEXT ·fitTrialsAVX512(SB), NOSPLIT, $0-72
 	MOVQ         table+64(FP), AX
 	TESTQ        AX, AX
@@ -10677,10 +10677,8 @@ TEXT ·fitTrialsAVX512(SB), NOSPLIT, $0-72
 	MOVQ         x+8(FP), DX
 	MOVQ         importance+16(FP), BX
 	MOVQ         n+24(FP), SI
-	MOVSD        low+48(FP), X0
-	VBROADCASTSD X0, Z0
-	MOVSD        top+56(FP), X1
-	VBROADCASTSD X1, Z1
+	VBROADCASTSD low+48(FP), Z0
+	VBROADCASTSD top+56(FP), Z1
 	MOVQ         $0x4338000000000000, DI
 	VMOVQ        DI, X2
 	VBROADCASTSD X2, Z2
@@ -10733,10 +10731,8 @@ integers:
 	MOVQ         x+8(FP), CX
 	MOVQ         importance+16(FP), DX
 	MOVQ         n+24(FP), BX
-	MOVSD        low+48(FP), X0
-	VBROADCASTSD X0, Z0
-	MOVSD        top+56(FP), X1
-	VBROADCASTSD X1, Z1
+	VBROADCASTSD low+48(FP), Z0
+	VBROADCASTSD top+56(FP), Z1
 	MOVQ         $0x4338000000000000, SI
 	VMOVQ        SI, X2
 	VBROADCASTSD X2, Z2
@@ -10775,7 +10771,7 @@ integers0:
 	RET
 
 // func errTrialsAVX512(sums *[8]float64, x *float64, importance *float64, n int, scale *[8]float64, inverse *[8]float64, offset *[8]float64, low float64, top float64, table *[512]float64)
-// Requires: AVX, AVX2, AVX512DQ, AVX512F, AVX512VL, SSE2
+// Requires: AVX, AVX2, AVX512DQ, AVX512F, AVX512VL
 TEXT ·errTrialsAVX512(SB), NOSPLIT, $0-80
 	MOVQ         table+72(FP), AX
 	TESTQ        AX, AX
@@ -10784,10 +10780,8 @@ TEXT ·errTrialsAVX512(SB), NOSPLIT, $0-80
 	MOVQ         x+8(FP), DX
 	MOVQ         importance+16(FP), BX
 	MOVQ         n+24(FP), SI
-	MOVSD        low+56(FP), X0
-	VBROADCASTSD X0, Z0
-	MOVSD        top+64(FP), X1
-	VBROADCASTSD X1, Z1
+	VBROADCASTSD low+56(FP), Z0
+	VBROADCASTSD top+64(FP), Z1
 	MOVQ         $0x4338000000000000, DI
 	VMOVQ        DI, X2
 	VBROADCASTSD X2, Z2
@@ -10837,10 +10831,8 @@ integers:
 	MOVQ         x+8(FP), CX
 	MOVQ         importance+16(FP), DX
 	MOVQ         n+24(FP), BX
-	MOVSD        low+56(FP), X0
-	VBROADCASTSD X0, Z0
-	MOVSD        top+64(FP), X1
-	VBROADCASTSD X1, Z1
+	VBROADCASTSD low+56(FP), Z0
+	VBROADCASTSD top+64(FP), Z1
 	MOVQ         $0x4338000000000000, SI
 	VMOVQ        SI, X2
 	VBROADCASTSD X2, Z2
@@ -10876,7 +10868,7 @@ integers0:
 	RET
 
 // func fitTrialsAVX2(sums *[3][8]float64, x *float64, importance *float64, n int, inverse *[8]float64, offset *[8]float64, low float64, top float64, table *[512]float64)
-// Requires: AVX, AVX2, SSE2
+// Requires: AVX, AVX2
 TEXT ·fitTrialsAVX2(SB), NOSPLIT, $0-72
 	MOVQ         table+64(FP), AX
 	TESTQ        AX, AX
@@ -10885,10 +10877,8 @@ TEXT ·fitTrialsAVX2(SB), NOSPLIT, $0-72
 	MOVQ         x+8(FP), DX
 	MOVQ         importance+16(FP), BX
 	MOVQ         n+24(FP), SI
-	MOVSD        low+48(FP), X0
-	VBROADCASTSD X0, Y0
-	MOVSD        top+56(FP), X1
-	VBROADCASTSD X1, Y1
+	VBROADCASTSD low+48(FP), Y0
+	VBROADCASTSD top+56(FP), Y1
 	MOVQ         $0x4338000000000000, DI
 	VMOVQ        DI, X2
 	VBROADCASTSD X2, Y2
@@ -10976,10 +10966,8 @@ integers:
 	MOVQ         x+8(FP), CX
 	MOVQ         importance+16(FP), DX
 	MOVQ         n+24(FP), BX
-	MOVSD        low+48(FP), X0
-	VBROADCASTSD X0, Y0
-	MOVSD        top+56(FP), X1
-	VBROADCASTSD X1, Y1
+	VBROADCASTSD low+48(FP), Y0
+	VBROADCASTSD top+56(FP), Y1
 	MOVQ         $0x4338000000000000, SI
 	VMOVQ        SI, X2
 	VBROADCASTSD X2, Y2
@@ -11049,7 +11037,7 @@ integers1:
 	RET
 
 // func errTrialsAVX2(sums *[8]float64, x *float64, importance *float64, n int, scale *[8]float64, inverse *[8]float64, offset *[8]float64, low float64, top float64, table *[512]float64)
-// Requires: AVX, AVX2, SSE2
+// Requires: AVX, AVX2
 TEXT ·errTrialsAVX2(SB), NOSPLIT, $0-80
 	MOVQ         table+72(FP), AX
 	TESTQ        AX, AX
@@ -11058,10 +11046,8 @@ TEXT ·errTrialsAVX2(SB), NOSPLIT, $0-80
 	MOVQ         x+8(FP), DX
 	MOVQ         importance+16(FP), BX
 	MOVQ         n+24(FP), SI
-	MOVSD        low+56(FP), X0
-	VBROADCASTSD X0, Y0
-	MOVSD        top+64(FP), X1
-	VBROADCASTSD X1, Y1
+	VBROADCASTSD low+56(FP), Y0
+	VBROADCASTSD top+64(FP), Y1
 	MOVQ         $0x4338000000000000, DI
 	VMOVQ        DI, X2
 	VBROADCASTSD X2, Y2
@@ -11142,10 +11128,8 @@ integers:
 	MOVQ         x+8(FP), CX
 	MOVQ         importance+16(FP), DX
 	MOVQ         n+24(FP), BX
-	MOVSD        low+56(FP), X0
-	VBROADCASTSD X0, Y0
-	MOVSD        top+64(FP), X1
-	VBROADCASTSD X1, Y1
+	VBROADCASTSD low+56(FP), Y0
+	VBROADCASTSD top+64(FP), Y1
 	MOVQ         $0x4338000000000000, SI
 	VMOVQ        SI, X2
 	VBROADCASTSD X2, Y2

@@ -60,9 +60,8 @@ func (g *gen) trial(i isa, errors bool) {
 func (g *gen) trialLoops(errors bool, table *reg.GPVirtual) {
 	sums, x, v, n := g.argument("sums"), g.argument("x"), g.argument("importance"), g.argument("n")
 	splat := func(name string) reg.VecVirtual {
-		low, r := g.XMM(), g.reg()
-		g.Load(g.Param(name), low)
-		g.VBROADCASTSD(low, r)
+		r := g.reg()
+		g.VBROADCASTSD(g.address(name), r)
 		return r
 	}
 	constant := func(value float64) reg.VecVirtual {

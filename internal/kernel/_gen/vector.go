@@ -55,14 +55,20 @@ func (g *gen) store(v vec, base reg.GPVirtual) {
 	g.each(func(i int) { g.VMOVUPS(v[i], at(base, i*g.bytes)) })
 }
 
-// splat returns a block of one float32 argument.
-func (g *gen) splat(name string) vec {
+// address returns where an argument is. avo would load a float with an SSE instruction, and one of
+// those among AVX instructions stalls some processors for hundreds of cycles.
+func (g *gen) address(name string) operand.Mem {
 	mem, err := g.Param(name).Resolve()
 	if err != nil {
 		panic(err) // a name that the signature lacks: a bug of this generator
 	}
+	return mem.Addr
+}
+
+// splat returns a block of one float32 argument.
+func (g *gen) splat(name string) vec {
 	v := g.vec()
-	g.each(func(i int) { g.VBROADCASTSS(mem.Addr, v[i]) })
+	g.each(func(i int) { g.VBROADCASTSS(g.address(name), v[i]) })
 	return v
 }
 
