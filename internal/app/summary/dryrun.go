@@ -124,7 +124,7 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 		pr.Printf("# search  %s tokens to evaluate candidates, about %.3g multiply-adds\n", ui.Count(cost.SearchTokens), cost.SearchMACs)
 	}
 	pr.Printf("# expect  %s (estimated for this machine)\n", resolve.ForecastText(e.Forecast, p))
-	if note := resolve.TextNote(e.Forecast.Text); note != "" {
+	if note := resolve.TextNote(e.Text); note != "" {
 		pr.Printf("# note    %s\n", note)
 	}
 	if p.Job.Heal != "" {
