@@ -3,6 +3,10 @@ package bank
 import (
 	"encoding/binary"
 	"math"
+	"slices"
+
+	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/internal/workpool"
 )
 
 // CorrelationBits is the size of a number in the sums of inputs that are stored as correlations.
@@ -40,63 +44,75 @@ func (c correlations) value(code int16, i, j int) float32 {
 
 // Round rounds a sum to what a bank stores with [CorrelationBits], so that levels have the same bits
 // whether it was stored between or not.
-func (in Inputs) Round() {
+func (in Inputs) Round() { in.RoundOn(1) }
+
+// RoundOn is [Inputs.Round] on the given number of threads.
+func (in Inputs) RoundOn(threads int) {
 	c := in.correlations()
-	in.upper(func(i, first int, row []float32) {
+	in.upper(threads, func(i, first int, row []float32) {
 		for k, x := range row {
 			row[k] = c.value(c.code(x, i, first+k), i, first+k)
 		}
 	})
 }
 
-// upper calls f for parts of the rows above the diagonal, from column first on, and copies them to the
-// lower triangle.
-func (in Inputs) upper(f func(i, first int, row []float32)) {
-	const size = 64 // columns of a tile, whose rows stay in the cache
-	n := in.Cols
-	for a := 0; a < n; a += size {
-		for b := a; b < n; b += size {
-			last := min(b+size, n)
-			for i := a; i < min(a+size, n); i++ {
-				first := max(b, i+1)
-				if first >= last {
-					continue
-				}
-				row := in.Sum[i*n+first : i*n+last]
-				f(i, first, row)
-				for k, x := range row {
-					in.Sum[(first+k)*n+i] = x
-				}
-			}
-		}
-	}
+// bandRows is the number of rows of a Gram matrix that a thread converts at a time.
+const bandRows = 32
+
+// eachBand calls f for the rows [from, to) of each band, on the given number of threads.
+func (in Inputs) eachBand(threads int, f func(from, to int)) {
+	pool := workpool.NewPool(max(1, threads))
+	defer pool.Close()
+	pool.Run((in.Cols+bandRows-1)/bandRows, func(band int) {
+		f(band*bandRows, min((band+1)*bandRows, in.Cols))
+	})
 }
 
+// upper calls f with the part of each row i that lies above the diagonal, from column first on, and
+// copies the result to the lower triangle.
+func (in Inputs) upper(threads int, f func(i, first int, row []float32)) {
+	n := in.Cols
+	in.eachBand(threads, func(from, to int) {
+		for i := from; i < to; i++ {
+			f(i, i+1, in.Sum[i*n+i+1:(i+1)*n])
+		}
+		kernel.Mirror(in.Sum, n, from, to)
+	})
+}
+
+// rowStart returns the offset in bytes of the codes of row i, counted from those of row 0.
+func (in Inputs) rowStart(i int) int { return i * (2*in.Cols - i - 1) }
+
 // appendCorrelations appends the diagonal in float32 and then the rows above it as codes.
-func (in Inputs) appendCorrelations(data []byte) []byte {
+func (in Inputs) appendCorrelations(threads int, data []byte) []byte {
 	n := in.Cols
 	for j := range n {
 		data = binary.LittleEndian.AppendUint32(data, math.Float32bits(in.Sum[j*n+j]))
 	}
+	start, size := len(data), in.rowStart(n)
+	data = slices.Grow(data, size)[:start+size]
 	c := in.correlations()
-	for i := range n {
-		for k, x := range in.Sum[i*n+i+1 : (i+1)*n] {
-			data = binary.LittleEndian.AppendUint16(data, uint16(c.code(x, i, i+1+k)))
+	in.eachBand(threads, func(from, to int) {
+		for i := from; i < to; i++ {
+			codes := data[start+in.rowStart(i):]
+			for k, x := range in.Sum[i*n+i+1 : (i+1)*n] {
+				binary.LittleEndian.PutUint16(codes[2*k:], uint16(c.code(x, i, i+1+k)))
+			}
 		}
-	}
+	})
 	return data
 }
 
 // readCorrelations sets the sum from the start of data, which is long enough, and returns the rest.
-func (in Inputs) readCorrelations(data []byte) []byte {
+func (in Inputs) readCorrelations(threads int, data []byte) []byte {
 	n := in.Cols
 	for j := range n {
 		in.Sum[j*n+j] = math.Float32frombits(binary.LittleEndian.Uint32(data[4*j:]))
 	}
 	data = data[4*n:]
 	c := in.correlations()
-	in.upper(func(i, first int, row []float32) {
-		at := data[2*(i*(2*n-i-1)/2+first-i-1):]
+	in.upper(threads, func(i, first int, row []float32) {
+		at := data[in.rowStart(i):]
 		for k := range row {
 			row[k] = c.value(int16(binary.LittleEndian.Uint16(at[2*k:])), i, first+k)
 		}

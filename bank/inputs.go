@@ -14,7 +14,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/machine"
@@ -61,9 +60,9 @@ func (in Inputs) Bytes() int64 {
 }
 
 // appendSum appends the upper triangle of a Gram matrix.
-func (in Inputs) appendSum(data []byte, sum []float32) []byte {
+func (in Inputs) appendSum(threads int, data []byte, sum []float32) []byte {
 	if in.Sum = sum; in.Bits == CorrelationBits {
-		return in.appendCorrelations(data)
+		return in.appendCorrelations(threads, data)
 	}
 	for i := range in.Cols {
 		data = packed.F32.AppendFloats(data, sum[i*in.Cols+i:(i+1)*in.Cols])
@@ -72,10 +71,10 @@ func (in Inputs) appendSum(data []byte, sum []float32) []byte {
 }
 
 // readSum reads a Gram matrix from the start of data, which is long enough, and returns the rest.
-func (in Inputs) readSum(data []byte) (sum []float32, rest []byte) {
+func (in Inputs) readSum(threads int, data []byte) (sum []float32, rest []byte) {
 	n := in.Cols
 	if in.Sum = machine.Floats(n * n); in.Bits == CorrelationBits {
-		return in.Sum, in.readCorrelations(data)
+		return in.Sum, in.readCorrelations(threads, data)
 	}
 	for i := range n {
 		for j := i; j < n; j++ {
@@ -101,18 +100,24 @@ type storedInputs struct {
 
 // PutInputs stores the statistics of the inputs of a block, so that levels that are asked for later
 // need no other calibration. It replaces those that are there.
-func (b *Bank) PutInputs(block int, all []Inputs) error {
-	var data []byte
+func (b *Bank) PutInputs(block int, all []Inputs) error { return b.PutInputsOn(1, block, all) }
+
+// PutInputsOn is [Bank.PutInputs] on the given number of threads.
+func (b *Bank) PutInputsOn(threads, block int, all []Inputs) error {
+	var size int64
 	for _, in := range all {
-		data = slices.Grow(data, int(in.Bytes()))
+		size += in.Bytes()
+	}
+	data := make([]byte, 0, size)
+	for _, in := range all {
 		for e := range in.Experts {
 			data = packed.F32.AppendFloats(data, in.ByExpert[e])
 			if in.HasOwn {
-				data = in.appendSum(data, in.Own[e])
+				data = in.appendSum(threads, data, in.Own[e])
 			}
 		}
 		if !in.NoSum {
-			data = in.appendSum(data, in.Sum)
+			data = in.appendSum(threads, data, in.Sum)
 		}
 	}
 	sum := sha256.Sum256(data)
@@ -146,18 +151,21 @@ func (b *Bank) HasInputs(block int) bool {
 
 // Inputs returns the statistics of the inputs of a block. Errors wrap [ErrNotFound] if there are
 // none and [ErrCorrupt] if they are damaged.
-func (b *Bank) Inputs(block int) ([]Inputs, error) {
-	in, err := b.localInputs(block)
+func (b *Bank) Inputs(block int) ([]Inputs, error) { return b.InputsOn(1, block) }
+
+// InputsOn is [Bank.Inputs] on the given number of threads.
+func (b *Bank) InputsOn(threads, block int) ([]Inputs, error) {
+	in, err := b.localInputs(threads, block)
 	if (errors.Is(err, ErrNotFound) || errors.Is(err, ErrCorrupt)) && b.remote.offers(inputsObject(block)) {
 		if err := b.fetchInputs(block); err != nil {
 			return nil, err
 		}
-		return b.localInputs(block)
+		return b.localInputs(threads, block)
 	}
 	return in, err
 }
 
-func (b *Bank) localInputs(block int) ([]Inputs, error) {
+func (b *Bank) localInputs(threads, block int) ([]Inputs, error) {
 	path := b.inputsPath(block)
 	data, err := durable.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -166,11 +174,11 @@ func (b *Bank) localInputs(block int) ([]Inputs, error) {
 	if err != nil {
 		return nil, fmt.Errorf("bank: %w", err)
 	}
-	return b.parseInputs(path, data)
+	return b.parseInputs(threads, path, data)
 }
 
 // parseInputs reads the content of a file of inputs and checks it. path is for errors.
-func (b *Bank) parseInputs(path string, data []byte) ([]Inputs, error) {
+func (b *Bank) parseInputs(threads int, path string, data []byte) ([]Inputs, error) {
 	var s storedInputs
 	head, err := bufio.NewReader(bytes.NewReader(data)).ReadBytes('\n')
 	if err == nil {
@@ -194,12 +202,12 @@ func (b *Bank) parseInputs(path string, data []byte) ([]Inputs, error) {
 			packed.F32.Decode(sums, data)
 			data = data[4*n:]
 			if in.ByExpert = append(in.ByExpert, sums); in.HasOwn {
-				sums, data = in.readSum(data)
+				sums, data = in.readSum(threads, data)
 				in.Own = append(in.Own, sums)
 			}
 		}
 		if !in.NoSum {
-			in.Sum, data = in.readSum(data)
+			in.Sum, data = in.readSum(threads, data)
 		}
 	}
 	return s.Inputs, nil

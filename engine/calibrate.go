@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/model"
 )
@@ -54,9 +55,14 @@ func (g Gram) Squares() []float64 {
 }
 
 // mirror completes the sums, of which only the upper halves are added up.
-func (g Gram) mirror() {
+func (m *Model) mirror(g Gram) {
 	for _, sum := range append(slices.Clone(g.Own), g.Sum) {
-		mirror(sum, g.Cols)
+		if sum == nil {
+			continue
+		}
+		m.pool.Run(ceil(g.Cols, panelRows)/panelRows, func(band int) {
+			kernel.Mirror(sum, g.Cols, band*panelRows, min((band+1)*panelRows, g.Cols))
+		})
 	}
 }
 
@@ -105,7 +111,7 @@ func (m *Model) Calibrate(ctx context.Context, windows [][]int32, from, to int, 
 		m.Trim() // no later block needs these weights, and visit may need their memory
 		if l >= from {
 			for _, g := range grams {
-				g.mirror()
+				m.mirror(g)
 			}
 			if err := visit(l, grams); err != nil {
 				return err
@@ -243,12 +249,18 @@ func (m *Model) products(ctx context.Context, t *tap, grams []Gram) error {
 		if g.Sum == nil {
 			continue
 		}
-		grams[i].Peak = max(g.Peak, t.peak(i, g.Cols))
 		for first := 0; first < g.Cols; first += gramRows {
 			jobs = append(jobs, job{i, first})
 		}
 	}
-	return m.runUntil(ctx, len(jobs), func(i int, s *scratch) {
-		t.product(&grams[jobs[i].input], jobs[i].input, jobs[i].first, s)
+	peaks := make([]float32, len(jobs))
+	err := m.runUntil(ctx, len(jobs), func(i int, s *scratch) {
+		j, g := jobs[i], &grams[jobs[i].input]
+		peaks[i] = t.peak(j.input, j.first, min(j.first+gramRows, g.Cols))
+		t.product(g, j.input, j.first, s)
 	})
+	for i, j := range jobs {
+		grams[j.input].Peak = max(grams[j.input].Peak, peaks[i])
+	}
+	return err
 }

@@ -188,7 +188,7 @@ const changeSize = 1 << 14
 func (o outer) segmentChanges(m *Model, segments []segment, base model.Weights, levels []model.Weights, out []Change) {
 	rowCount, cols := base.Shape()
 	inputs := m.segmentInputs(o.x, segments)
-	squares := o.x.squares()
+	squares := o.x.squares(m)
 	each := min(max(changeSize/cols, 4), panelRows)
 	tasks := ceil(rowCount, each) / each
 	stride := len(levels) * len(segments)
@@ -248,13 +248,17 @@ func (m *Model) segmentInputs(x *operand, segments []segment) []*panels {
 }
 
 // squares returns the sums of the squares of each column.
-func (o *operand) squares() []float64 {
+func (o *operand) squares(m *Model) []float64 {
+	const band = 128 // columns that a thread sums at a time
 	sums := make([]float64, o.cols)
-	for i := range o.n {
-		for j, x := range o.row(i) {
-			sums[j] += float64(x) * float64(x) // exact, so a fused multiply-add gives the same sum
+	m.pool.Run(ceil(o.cols, band)/band, func(task int) {
+		part := sums[task*band : min((task+1)*band, o.cols)]
+		for i := range o.n {
+			for j, x := range o.row(i)[task*band:][:len(part)] {
+				part[j] += float64(x) * float64(x) // exact, so a fused multiply-add gives the same sum
+			}
 		}
-	}
+	})
 	return sums
 }
 

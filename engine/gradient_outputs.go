@@ -53,7 +53,7 @@ func (m *Model) OutputGrams(ctx context.Context, windows [][]int32, seed uint64,
 	}
 	for _, grams := range all {
 		for _, g := range grams {
-			g.mirror()
+			m.mirror(g)
 		}
 	}
 	return all, nil

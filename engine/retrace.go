@@ -237,7 +237,7 @@ func (t *retrace) ask(zero Gram, advanced []int, observe func(*batch, *Deviation
 	if err := t.batches([]int{denseSide, variantSide}, advanced, func(b *batch) error { return observe(b, &sums) }); err != nil {
 		return err
 	}
-	sums.mirror()
+	t.m.mirror(sums.Gram)
 	joinHalves(sums.Shift, sums.Chance)
 	joinHalves(sums.Drift, sums.Chance)
 	joinHalves(sums.Residual, sums.ResidualChance)

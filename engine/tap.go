@@ -129,11 +129,11 @@ func peakOf(x []float32) (peak float32) {
 	return peak
 }
 
-// peak returns the [Gram.Peak] of the batch for an input of so many features. A panel is as wide as
-// a block of the peak.
-func (t *tap) peak(input, cols int) (peak float32) {
-	for first := 0; first < cols; first += panelRows {
-		n := min(panelRows, cols-first)
+// peak returns the [Gram.Peak] of the batch for the features [from, to) of an input. A panel is as
+// wide as a block of the peak, and from is a multiple of that width.
+func (t *tap) peak(input, from, to int) (peak float32) {
+	for first := from; first < to; first += panelRows {
+		n := min(panelRows, to-first)
 		for i := range t.rows {
 			var sum float32
 			if t.numerics == Exact {
@@ -164,12 +164,8 @@ func (t *tap) product(g *Gram, input int, first int, s *scratch) {
 		x := t.f32[input]
 		ld := pad(t.rows)
 		s.input.f32 = grow(s.input.f32, gramRows*ld)
-		for j := range n {
-			at := first + j
-			column := x[at/panelRows*panelRows*t.rows+at%panelRows:]
-			for i := range t.rows {
-				s.input.f32[j*ld+i] = column[i*panelRows]
-			}
+		for j := 0; j < n; j += panelRows {
+			kernel.Transpose(s.input.f32[j*ld:], ld, x[(first+j)*t.rows:], panelRows, t.rows, min(panelRows, n-j))
 		}
 		rest := kernel.Panels{Rows: g.Cols - first, Cols: t.rows, Data: x[first*t.rows:]}
 		kernel.MatMul(sum, g.Cols, s.input.f32, ld, n, &rest, 0, rest.Panels(), true)
@@ -188,16 +184,4 @@ func (t *tap) product(g *Gram, input int, first int, s *scratch) {
 	}
 	rest := kernel.PanelsBF16{Rows: g.Cols - first, Cols: t.rows, Data: x[first*t.rows:]}
 	kernel.MatMulBF16(sum, g.Cols, s.input.bf16, ld, n, &rest, 0, rest.Panels(), true)
-}
-
-// mirror copies the upper half of a Gram matrix, which may be nil, to the lower.
-func mirror(sum []float32, cols int) {
-	const band = 8 // rows that are read together, so that each line of the cache is fetched once
-	for first := 0; first < cols && sum != nil; first += band {
-		for i := first + 1; i < cols; i++ {
-			for j := first; j < min(first+band, i); j++ {
-				sum[i*cols+j] = sum[j*cols+i]
-			}
-		}
-	}
 }

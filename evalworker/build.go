@@ -82,7 +82,7 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 			}
 		}
 		if build.Edition > level.FirstEdition {
-			builder.Condition(grams)
+			builder.ConditionOn(s.Threads, grams)
 		}
 		note := func(what string) { p := progress; p.Note = what; report(p) }
 		for _, m := range s.Config().Matrices() {

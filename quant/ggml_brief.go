@@ -38,8 +38,10 @@ func (f *form) chooseBriefly(b *ggmlBlock, x, v []float64) bool {
 	if size := c.d & 0x7fff; size >= infinite || c.dmin >= infinite || size < leastUnit {
 		return f.chooseSuper(b, x, v)
 	}
+	t := integerTrials{errorBatch: errorBatch{f: f, trials: f.trials()}, c: &c}
+	t.d, t.dmin = float16.DecodeF16(c.d), float16.DecodeF16(c.dmin)
 	for s := range subs {
-		t := integerTrials{errorBatch: errorBatch{f: f, trials: f.trials()}, c: &c, s: s, x: f.part(x, s), v: f.part(v, s)}
+		t.s, t.x, t.v = s, f.part(x, s), f.part(v, s)
 		if c.errs[s] = math.Inf(1); f.affine {
 			t.affine(cover.scales[s], cover.mins[s])
 		} else {
@@ -66,10 +68,11 @@ const leastUnit = 10
 // integerTrials keeps the best integers that were tried for a sub-block in its super-block.
 type integerTrials struct {
 	errorBatch
-	c     *superBlock
-	s     int
-	x, v  []float64
-	pairs [maxErrors][2]int // scale and minimum of the waiting trials
+	c       *superBlock
+	d, dmin float32 // the units of c, decoded
+	s       int
+	x, v    []float64
+	pairs   [maxErrors][2]int // scale and minimum of the waiting trials
 }
 
 // try tries a scale and a minimum, if the type can store them.
@@ -78,7 +81,8 @@ func (t *integerTrials) try(scale, minimum int) {
 		return
 	}
 	t.pairs[t.n] = [2]int{scale, minimum}
-	if t.add(t.c.d, t.c.dmin, scale, minimum); t.n == maxErrors {
+	t.addScale(newAffineScale(float32(t.d*float32(scale)), -float32(t.dmin*float32(minimum))))
+	if t.n == maxErrors {
 		t.flush()
 	}
 }
@@ -116,7 +120,7 @@ func (t *integerTrials) linear(cover float64) {
 func (t *integerTrials) affine(cover, minimum float64) {
 	f, c := t.f, t.c
 	n, _ := f.integers(cover, 0, c.d, 0)
-	d, step := float64(float16.DecodeF16(c.d)), max(cover/4, float64(float16.DecodeF16(c.dmin)))
+	d, step := float64(t.d), max(cover/4, float64(t.dmin))
 	for scale := n + 3; scale > n-7; scale-- {
 		centered := minimum + float64(f.top/2*(float64(float64(scale)*d)-cover))
 		for _, by := range [4]float64{-1.5, -0.5, 0.5, 1.5} {

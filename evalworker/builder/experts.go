@@ -153,7 +153,7 @@ func (s *stackInputs) ownGram(e int) (sum []float32, tokens int) {
 		return diagonalOf(s.squares(e)), 1
 	}
 	sum = slices.Clone(g.Own[e])
-	condition(sum, g.Cols, tokens)
+	condition(1, sum, g.Cols, tokens)
 	if !s.last {
 		kernel.AddScaled(sum, g.Sum, float32(g.Cols)/float32(g.Tokens))
 		tokens += g.Cols

@@ -78,7 +78,7 @@ func Calibrate(ctx context.Context, s *evaluator.Slot, b *bank.Bank, windows [][
 	// Stored inputs have taken their share of the disk, so what is free now says nothing.
 	keep := b.HasInputs(0) || KeepsInputs(b.Dir(), edition, s.Config())
 	for ; from < to && ctx.Err() == nil; from++ {
-		stored, err := b.Inputs(from)
+		stored, err := b.InputsOn(s.Threads, from)
 		if err != nil { // damaged ones are replaced
 			break
 		}
@@ -105,7 +105,7 @@ func Calibrate(ctx context.Context, s *evaluator.Slot, b *bank.Bank, windows [][
 				}
 				stored = append(stored, in)
 			}
-			keep = b.PutInputs(block, stored) == nil // they only save time, and the disk may be full
+			keep = b.PutInputsOn(s.Threads, block, stored) == nil // they only save time, and the disk may be full
 		}
 		return visit(block, grams)
 	}, nil)
@@ -142,16 +142,19 @@ func PutPeaks(b *bank.Bank, block int, grams []evaluator.Gram) error {
 
 // Condition makes Gram matrices, in place, what operators of the second edition expect: rounded as
 // a bank stores them, and shrunk by [obs.Shrink].
-func Condition(grams []evaluator.Gram) {
+func Condition(grams []evaluator.Gram) { ConditionOn(1, grams) }
+
+// ConditionOn is [Condition] on the given number of threads.
+func ConditionOn(threads int, grams []evaluator.Gram) {
 	for _, g := range grams {
 		if g.Sum != nil { // embeddings, which are looked up, and importance files have none
-			condition(g.Sum, g.Cols, g.Tokens)
+			condition(threads, g.Sum, g.Cols, g.Tokens)
 		}
 	}
 }
 
 // condition is Condition for one matrix.
-func condition(sum []float32, cols, tokens int) {
-	bank.Inputs{Cols: cols, Sum: sum}.Round()
+func condition(threads int, sum []float32, cols, tokens int) {
+	bank.Inputs{Cols: cols, Sum: sum}.RoundOn(threads)
 	obs.Shrink(sum, cols, tokens)
 }

@@ -1,6 +1,8 @@
 package kernel
 
-import "unsafe"
+import (
+	"unsafe"
+)
 
 // Transpose writes the transpose of a rows x cols matrix with row stride lds to dst, whose rows
 // have stride ldd. They must not overlap.
@@ -22,6 +24,19 @@ func Transpose(dst []float32, ldd int, src []float32, lds, rows, cols int) {
 	}
 	if c < cols {
 		transposePacked(dst[c*ldd:], ldd, src[c:], lds, rows, cols-c)
+	}
+}
+
+// Mirror copies the part of the rows [from, to) of an n x n matrix that lies above the diagonal to
+// the lower triangle. Calls for different rows may run concurrently.
+func Mirror(a []float32, n, from, to int) {
+	for i := from; i < to; i++ {
+		for j := from; j < i; j++ {
+			a[i*n+j] = a[j*n+i]
+		}
+	}
+	if to < n {
+		Transpose(a[to*n+from:], n, a[from*n+to:], n, to-from, n-to)
 	}
 }
 

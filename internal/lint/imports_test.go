@@ -60,7 +60,7 @@ var arrows = map[string][]string{
 	"nas":                              {"search", "model", "internal/kernel", "internal/obs"},
 	"export":                           {"level", "model", "model/gguf", "model/tokenizer", "internal/durable", "internal/ordered", "internal/safetensors", "internal/packed", "internal/workpool", "objective", "internal/float16", "internal/vocab"},
 	"level":                            {"prune", "quant", "model", "internal/obs", "internal/packed", "internal/plaintext"},
-	"bank":                             {"internal/durable", "internal/machine", "internal/safetensors", "internal/packed"},
+	"bank":                             {"internal/durable", "internal/machine", "internal/safetensors", "internal/packed", "internal/kernel", "internal/workpool"},
 	"prune":                            {"model", "nas", "internal/kernel", "internal/obs", "internal/packed", "internal/float16", "internal/vocab"},
 	"quant":                            {"internal/kernel", "internal/obs", "internal/packed", "internal/exact", "internal/float16"},
 	"sparseft":                         {"internal/safetensors"},

@@ -118,6 +118,9 @@ func (e Edition) New(each Each, gram []float32, cols, tokens int) (*Factor, erro
 		return nil, fmt.Errorf("obs: Gram matrix of %d tokens", tokens)
 	}
 	for i := range cols {
+		if upper := gram[i*cols+i : (i+1)*cols]; upper[0] >= 0 && kernel.Finite(upper) {
+			continue
+		}
 		for j := i; j < cols; j++ {
 			if v := float64(gram[i*cols+j]); math.IsNaN(v) || math.IsInf(v, 0) || i == j && v < 0 {
 				return nil, fmt.Errorf("obs: Gram matrix has %v in row %d, column %d", v, i, j)

@@ -1,5 +1,7 @@
 package obs
 
+import "github.com/paretopress/paretopress/internal/kernel"
+
 // Edition numbers the arithmetic behind calibrated levels. Banks record theirs in the versions of
 // the methods, so that a run goes on with the one that it began with.
 type Edition int
@@ -36,9 +38,7 @@ func shrink(gram []float32, cols int, keep float64) {
 	for i := range cols {
 		row := gram[i*cols:][:cols]
 		own := row[i]
-		for j := range row {
-			row[j] *= float32(keep)
-		}
+		kernel.Scale(row, float32(keep))
 		row[i] = own
 	}
 }

@@ -43,23 +43,32 @@ func (h hessian) single(order []int, each Each) (t triangle, ok bool) {
 		}
 		row[i] = float32(h.diag[c])
 	})
-	x, want := irregular(n), make([]float64, n)
-	for i := range n { // J·H·J·x
-		row, sum := a[i*ld:][:i+1], 0.0
-		for j, v := range row[:i] {
-			sum += float64(float64(v) * x[j])
-			want[j] += float64(float64(v) * x[i])
-		}
-		want[i] += sum + float64(float64(row[i])*x[i])
+	x, want := make([]float32, n), make([]float32, n)
+	for i, v := range irregular(n) { // want = J·H·J·x
+		x[i] = float32(v)
+		want[i] = kernel.Dot(a[i*ld:][:i+1], x[:i+1])
+		kernel.AddScaled(want[:i], a[i*ld:][:i], x[i])
 	}
 	if !cholesky32(a, n, ld, each) {
 		return t, false
 	}
-	if !(distance(squared(a, ld, x), want) < maxResidual32) {
+	if !(distance(squared32(a, ld, x), want) < maxResidual32) {
 		return t, false
 	}
 	t = pulling(a, ld, n, each)
 	return t, t.failure == nil
+}
+
+// squared32 is [squared] in float32.
+func squared32(a []float32, ld int, x []float32) []float32 {
+	y, z := make([]float32, len(x)), make([]float32, len(x))
+	for i := range x {
+		kernel.AddScaled(y[:i+1], a[i*ld:][:i+1], x[i])
+	}
+	for i := range x {
+		z[i] = kernel.Dot(a[i*ld:][:i+1], y[:i+1])
+	}
+	return z
 }
 
 // cholesky32 overwrites the lower triangle of a positive definite matrix, n rows with stride ld,
@@ -74,9 +83,7 @@ func cholesky32(a []float32, n, ld int, each Each) bool {
 		w := k1 - k0
 		before := kernel.NewPanels(w, k0) // the rows of the block, negated
 		before.PackStrided(0, a[k0*ld:], ld, w)
-		for i, v := range before.Data {
-			before.Data[i] = -v
-		}
+		kernel.Scale(before.Data, -1)
 		// reduce subtracts the contribution of the columns before the block from m rows of it.
 		reduce := func(i0, m int) {
 			if k0 > 0 {

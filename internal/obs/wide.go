@@ -126,26 +126,27 @@ func irregular(n int) []float64 {
 }
 
 // squared returns L·Lᵀ·x for the lower triangle L of a.
-func squared[T float32 | float64](a []T, ld int, x []float64) []float64 {
+func squared(a []float64, ld int, x []float64) []float64 {
 	y, z := make([]float64, len(x)), make([]float64, len(x))
 	for i := range x {
 		for j, v := range a[i*ld:][:i+1] {
-			y[j] += float64(float64(v) * x[i])
+			y[j] += float64(v * x[i])
 		}
 	}
 	for i := range x {
 		for j, v := range a[i*ld:][:i+1] {
-			z[i] += float64(float64(v) * y[j])
+			z[i] += float64(v * y[j])
 		}
 	}
 	return z
 }
 
 // distance returns |x - want| / |want|.
-func distance(x, want []float64) float64 {
+func distance[T float32 | float64](x, want []T) float64 {
 	off, size := 0.0, 0.0
-	for i, w := range want {
-		off += float64((x[i] - w) * (x[i] - w))
+	for i := range want {
+		v, w := float64(x[i]), float64(want[i])
+		off += float64((v - w) * (v - w))
 		size += float64(w * w)
 	}
 	return math.Sqrt(off / size)
