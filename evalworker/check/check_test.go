@@ -263,7 +263,7 @@ func TestCounts(t *testing.T) {
 		text += line[0] + " " + line[1] + "\n"
 	}
 	for _, want := range []string{ // the model has 2048 positions
-		"kl 0.0200 ± 0.0000 at 512 tokens of context: very close to the original (the runtime's own noise: 0.001)",
+		"kl 0.0200 at 512 tokens of context: very close to the original (the runtime's own noise: 0.001)",
 		" 0.0800 ± 0.0000 at 2048 tokens of context; the same tokens have 0.0200 at 512",
 		"path differs from the original's answers at 8 of 458 tokens (1.7 %); 18 of 20",
 	} {
