@@ -152,7 +152,11 @@ func (m *Model) calibrateBlock(ctx context.Context, windows [][]int32, block int
 		defer m.release(ws)
 		passes = append(passes, &pass{branch: br, m: m, extent: m.all(s.width), choices: s.choices, cache: s.cache, ws: ws})
 	}
-	for _, s := range m.spans(windows) {
+	batchTokens := m.threads * threadTokens
+	if m.config.Experts.Count > 0 { // Every batch decodes all experts again.
+		batchTokens = max(batchTokens, 4*threadTokens)
+	}
+	for _, s := range spansOf(windows, batchTokens) {
 		b := m.layout(windows, s)
 		b.x, hidden = hidden[:m.stateSize(b.rows)], hidden[m.stateSize(b.rows):]
 		if !advance {

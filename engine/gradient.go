@@ -87,6 +87,8 @@ type backward struct {
 	inputs []*panels // inputs of a module, transposed, for each segment
 	sample sampleLayout
 
+	rounding operand // errors of the rounded inputs of a module
+
 	gated     pair    // the weights that Product.Importance was given
 	gatedGrad operand // gradient of their input
 

@@ -92,9 +92,10 @@ func (p *Product) inputChanges(levels []model.Replacement, out []Change) error {
 	return nil
 }
 
-// roundingErrors returns by how much rounding changes each element.
+// roundingErrors returns by how much rounding changes each element. The next call overwrites the
+// result.
 func (o *operand) roundingErrors(m *Model, by model.Rounding) *operand {
-	e := new(operand)
+	e := &m.back.rounding
 	e.reset(o.n, o.cols)
 	m.pool.Run(o.n, func(i int) {
 		row := e.row(i)

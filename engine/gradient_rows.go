@@ -66,7 +66,10 @@ func (o outer) rowSegments(m *Model, segments []segment, rows []int, first int, 
 	all, cols := base.Shape()
 	count := len(out[0].Segments) / all
 	inputs := m.segmentInputs(o.x, segments)
-	squares := o.x.squares(m)
+	squares := make([]float64, cols)
+	if _, forInputs := base.(zeroWeights); !forInputs { // [Product.InputCost] reads only the segments.
+		squares = o.x.squares(m)
+	}
 	each := min(max(changeSize/cols, 4), panelRows)
 	m.run(ceil(len(rows), each)/each, func(task int, s *scratch) {
 		at := task * each

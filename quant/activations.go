@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/paretopress/paretopress/internal/float16"
+	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/packed"
 )
 
@@ -71,10 +72,7 @@ func (a Activations) round(x []float32) {
 		}
 		return
 	}
-	scale := activationScale(most, int8Top)
-	for i, v := range x {
-		x[i] = scale * round(v/scale)
-	}
+	kernel.RoundTo(x, activationScale(most, int8Top))
 }
 
 // largest returns the largest magnitude, which is NaN if a number is.

@@ -717,6 +717,13 @@ func addAVX512(dst *float32, x *float32, blocks int)
 //go:noescape
 func scaleAVX512(x *float32, s float32, blocks int)
 
+// roundToAVX512 computes, for 16·blocks elements, blocks >= 1,
+//
+//	x[i] = step * ((x[i]/step + 3<<22) - 3<<22)
+//
+//go:noescape
+func roundToAVX512(x *float32, step float32, blocks int)
+
 // scaleMulAVX512 computes, for 16·blocks elements, blocks >= 1,
 //
 //	dst[i] = weight[i] * float32(x[i]*r)
@@ -845,6 +852,15 @@ func klSumAVX512(acc *[16]float32, student *float32, teacher *float32, lse float
 //go:noescape
 func dotRowsAVX512(dst *float32, x *float32, matrix *float32, ld int, rows *int32, fours int, blocks int)
 
+// sumRowsAVX512 computes, for n >= 1 rows and from a sum of zeros,
+//
+//	for i, row := range rows {
+//		sum[j] = fma32(table[row][j], factors[i], sum[j])
+//	}
+//
+//go:noescape
+func sumRowsAVX512(sum *[64]float32, table *[64]float32, rows *int32, factors *float32, n int)
+
 // expAVX2 computes, for 16·blocks elements, blocks >= 1,
 //
 //	dst[i] = exp32(x[i])
@@ -872,6 +888,13 @@ func addAVX2(dst *float32, x *float32, blocks int)
 //
 //go:noescape
 func scaleAVX2(x *float32, s float32, blocks int)
+
+// roundToAVX2 computes, for 16·blocks elements, blocks >= 1,
+//
+//	x[i] = step * ((x[i]/step + 3<<22) - 3<<22)
+//
+//go:noescape
+func roundToAVX2(x *float32, step float32, blocks int)
 
 // scaleMulAVX2 computes, for 16·blocks elements, blocks >= 1,
 //
@@ -1000,6 +1023,15 @@ func klSumAVX2(acc *[16]float32, student *float32, teacher *float32, lse float32
 //
 //go:noescape
 func dotRowsAVX2(dst *float32, x *float32, matrix *float32, ld int, rows *int32, fours int, blocks int)
+
+// sumRowsAVX2 computes, for n >= 1 rows and from a sum of zeros,
+//
+//	for i, row := range rows {
+//		sum[j] = fma32(table[row][j], factors[i], sum[j])
+//	}
+//
+//go:noescape
+func sumRowsAVX2(sum *[64]float32, table *[64]float32, rows *int32, factors *float32, n int)
 
 // decodeF16AVX512 computes, for 16·blocks elements, blocks >= 1, and h of 16 bits from src,
 //
@@ -1537,6 +1569,17 @@ func (v variant) scale(x *float32, s float32, blocks int) {
 	}
 }
 
+func (v variant) roundTo(x *float32, step float32, blocks int) {
+	switch {
+	case v >= avx512:
+		roundToAVX512(x, step, blocks)
+	case v >= avx2:
+		roundToAVX2(x, step, blocks)
+	default:
+		roundToGo(x, step, blocks)
+	}
+}
+
 func (v variant) scaleMul(dst, x, weight *float32, r float32, blocks int) {
 	switch {
 	case v >= avx512:
@@ -1710,6 +1753,17 @@ func (v variant) dotRows(dst, x, matrix *float32, ld int, rows *int32, fours, bl
 		dotRowsAVX2(dst, x, matrix, ld, rows, fours, blocks)
 	default:
 		dotRowsGo(dst, x, matrix, ld, rows, fours, blocks)
+	}
+}
+
+func (v variant) sumRows(sum, table *[64]float32, rows *int32, factors *float32, n int) {
+	switch {
+	case v >= avx512:
+		sumRowsAVX512(sum, table, rows, factors, n)
+	case v >= avx2:
+		sumRowsAVX2(sum, table, rows, factors, n)
+	default:
+		sumRowsGo(sum, table, rows, factors, n)
 	}
 }
 

@@ -7501,6 +7501,39 @@ loop:
 	VZEROUPPER
 	RET
 
+// func roundToAVX512(x *float32, step float32, blocks int)
+// Requires: AVX, AVX512F
+TEXT ·roundToAVX512(SB), NOSPLIT, $0-24
+	MOVQ         x+0(FP), AX
+	VBROADCASTSS step+8(FP), Z0
+	VMOVUPS      constants<>+0(SB), Z1
+	VMOVUPS      constants<>+64(SB), Z1
+	VMOVUPS      constants<>+128(SB), Z1
+	VMOVUPS      constants<>+192(SB), Z1
+	VMOVUPS      constants<>+256(SB), Z2
+	VMOVUPS      constants<>+320(SB), Z2
+	VMOVUPS      constants<>+384(SB), Z2
+	VMOVUPS      constants<>+448(SB), Z2
+	VMOVUPS      constants<>+512(SB), Z2
+	VMOVUPS      constants<>+576(SB), Z2
+	VMOVUPS      constants<>+640(SB), Z2
+	VMOVUPS      constants<>+704(SB), Z2
+	MOVQ         blocks+16(FP), CX
+
+loop:
+	VMOVUPS Z1, Z2
+	VMOVUPS (AX), Z3
+	VDIVPS  Z0, Z3, Z3
+	VADDPS  Z2, Z3, Z3
+	VSUBPS  Z2, Z3, Z2
+	VMULPS  Z2, Z0, Z2
+	VMOVUPS Z2, (AX)
+	ADDQ    $+64, AX
+	DECQ    CX
+	JNZ     loop
+	VZEROUPPER
+	RET
+
 // func scaleMulAVX512(dst *float32, x *float32, weight *float32, r float32, blocks int)
 // Requires: AVX, AVX512F
 TEXT ·scaleMulAVX512(SB), NOSPLIT, $0-40
@@ -8146,6 +8179,39 @@ loop:
 	VZEROUPPER
 	RET
 
+// func sumRowsAVX512(sum *[64]float32, table *[64]float32, rows *int32, factors *float32, n int)
+// Requires: AVX, AVX512F
+TEXT ·sumRowsAVX512(SB), NOSPLIT, $0-40
+	MOVQ   sum+0(FP), AX
+	MOVQ   table+8(FP), CX
+	MOVQ   rows+16(FP), DX
+	MOVQ   factors+24(FP), BX
+	MOVQ   n+32(FP), SI
+	VPXORQ Z0, Z0, Z0
+	VPXORQ Z1, Z1, Z1
+	VPXORQ Z2, Z2, Z2
+	VPXORQ Z3, Z3, Z3
+
+row:
+	MOVLQSX      (DX), DI
+	SHLQ         $0x08, DI
+	ADDQ         CX, DI
+	VBROADCASTSS (BX), Z4
+	VFMADD231PS  (DI), Z4, Z0
+	VFMADD231PS  64(DI), Z4, Z1
+	VFMADD231PS  128(DI), Z4, Z2
+	VFMADD231PS  192(DI), Z4, Z3
+	ADDQ         $+4, DX
+	ADDQ         $+4, BX
+	DECQ         SI
+	JNZ          row
+	VMOVUPS      Z0, (AX)
+	VMOVUPS      Z1, 64(AX)
+	VMOVUPS      Z2, 128(AX)
+	VMOVUPS      Z3, 192(AX)
+	VZEROUPPER
+	RET
+
 // func expAVX2(dst *float32, x *float32, blocks int)
 // Requires: AVX, AVX2, FMA3
 TEXT ·expAVX2(SB), NOSPLIT, $0-24
@@ -8336,6 +8402,35 @@ loop:
 	VMOVUPS 32(AX), Y3
 	VMULPS  Y0, Y2, Y2
 	VMULPS  Y1, Y3, Y3
+	VMOVUPS Y2, (AX)
+	VMOVUPS Y3, 32(AX)
+	ADDQ    $+64, AX
+	DECQ    CX
+	JNZ     loop
+	VZEROUPPER
+	RET
+
+// func roundToAVX2(x *float32, step float32, blocks int)
+// Requires: AVX
+TEXT ·roundToAVX2(SB), NOSPLIT, $0-24
+	MOVQ         x+0(FP), AX
+	VBROADCASTSS step+8(FP), Y0
+	VBROADCASTSS step+8(FP), Y1
+	MOVQ         blocks+16(FP), CX
+
+loop:
+	VMOVUPS constants<>+192(SB), Y2
+	VMOVUPS constants<>+192(SB), Y3
+	VMOVUPS (AX), Y4
+	VMOVUPS 32(AX), Y5
+	VDIVPS  Y0, Y4, Y4
+	VDIVPS  Y1, Y5, Y5
+	VADDPS  Y2, Y4, Y4
+	VADDPS  Y3, Y5, Y5
+	VSUBPS  Y2, Y4, Y2
+	VSUBPS  Y3, Y5, Y3
+	VMULPS  Y2, Y0, Y2
+	VMULPS  Y3, Y1, Y3
 	VMOVUPS Y2, (AX)
 	VMOVUPS Y3, 32(AX)
 	ADDQ    $+64, AX
@@ -9269,6 +9364,51 @@ loop:
 	ADDQ         $+16, SI
 	DECQ         DI
 	JNZ          four
+	VZEROUPPER
+	RET
+
+// func sumRowsAVX2(sum *[64]float32, table *[64]float32, rows *int32, factors *float32, n int)
+// Requires: AVX, FMA3
+TEXT ·sumRowsAVX2(SB), NOSPLIT, $0-40
+	MOVQ   sum+0(FP), AX
+	MOVQ   table+8(FP), CX
+	MOVQ   rows+16(FP), DX
+	MOVQ   factors+24(FP), BX
+	MOVQ   n+32(FP), SI
+	VXORPS Y0, Y0, Y0
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	VXORPS Y4, Y4, Y4
+	VXORPS Y5, Y5, Y5
+	VXORPS Y6, Y6, Y6
+	VXORPS Y7, Y7, Y7
+
+row:
+	MOVLQSX      (DX), DI
+	SHLQ         $0x08, DI
+	ADDQ         CX, DI
+	VBROADCASTSS (BX), Y8
+	VFMADD231PS  (DI), Y8, Y0
+	VFMADD231PS  32(DI), Y8, Y1
+	VFMADD231PS  64(DI), Y8, Y2
+	VFMADD231PS  96(DI), Y8, Y3
+	VFMADD231PS  128(DI), Y8, Y4
+	VFMADD231PS  160(DI), Y8, Y5
+	VFMADD231PS  192(DI), Y8, Y6
+	VFMADD231PS  224(DI), Y8, Y7
+	ADDQ         $+4, DX
+	ADDQ         $+4, BX
+	DECQ         SI
+	JNZ          row
+	VMOVUPS      Y0, (AX)
+	VMOVUPS      Y1, 32(AX)
+	VMOVUPS      Y2, 64(AX)
+	VMOVUPS      Y3, 96(AX)
+	VMOVUPS      Y4, 128(AX)
+	VMOVUPS      Y5, 160(AX)
+	VMOVUPS      Y6, 192(AX)
+	VMOVUPS      Y7, 224(AX)
 	VZEROUPPER
 	RET
 

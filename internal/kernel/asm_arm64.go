@@ -136,6 +136,13 @@ func addNEON(dst, x *float32, blocks int)
 //go:noescape
 func scaleNEON(x *float32, s float32, blocks int)
 
+// roundToNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	x[i] = step * ((x[i]/step + 3<<22) - 3<<22)
+//
+//go:noescape
+func roundToNEON(x *float32, step float32, blocks int)
+
 // scaleMulNEON computes, for 16·blocks elements, blocks >= 1,
 //
 //	dst[i] = weight[i] * float32(x[i]*r)
@@ -407,6 +414,15 @@ func (v variant) scale(x *float32, s float32, blocks int) {
 	}
 }
 
+func (v variant) roundTo(x *float32, step float32, blocks int) {
+	switch {
+	case v >= neon:
+		roundToNEON(x, step, blocks)
+	default:
+		roundToGo(x, step, blocks)
+	}
+}
+
 func (v variant) scaleMul(dst, x, weight *float32, r float32, blocks int) {
 	switch {
 	case v >= neon:
@@ -544,6 +560,10 @@ func (v variant) klSum(acc *[16]float32, student, teacher *float32, lse float32,
 
 func (v variant) dotRows(dst, x, matrix *float32, ld int, rows *int32, fours, blocks int) {
 	dotRowsGo(dst, x, matrix, ld, rows, fours, blocks)
+}
+
+func (v variant) sumRows(sum, table *[64]float32, rows *int32, factors *float32, n int) {
+	sumRowsGo(sum, table, rows, factors, n)
 }
 
 func (v variant) decodeF16(dst *float32, src *byte, blocks int) {

@@ -933,6 +933,48 @@ loop:
 	BNE loop
 	RET
 
+// func roundToNEON(x *float32, step float32, blocks int)
+TEXT ·roundToNEON(SB), NOSPLIT, $0-24
+	MOVD x+0(FP), R0
+	FMOVS step+8(FP), F0
+	VDUP V0.S[0], V0.S4
+	MOVD $constants<>(SB), R15
+	MOVD blocks+16(FP), R1
+
+loop:
+	FMOVQ 48(R15), F1
+	FMOVQ 0(R0), F2
+	WORD $0x6e20fc43 // fdiv v3, v2, v0
+	WORD $0x4e21d464 // fadd v4, v3, v1
+	WORD $0x4ea1d485 // fsub v5, v4, v1
+	WORD $0x6e25dc06 // fmul v6, v0, v5
+	FMOVQ F6, 0(R0)
+	FMOVQ 48(R15), F7
+	FMOVQ 16(R0), F8
+	WORD $0x6e20fd09 // fdiv v9, v8, v0
+	WORD $0x4e27d52a // fadd v10, v9, v7
+	WORD $0x4ea7d54b // fsub v11, v10, v7
+	WORD $0x6e2bdc0c // fmul v12, v0, v11
+	FMOVQ F12, 16(R0)
+	FMOVQ 48(R15), F13
+	FMOVQ 32(R0), F14
+	WORD $0x6e20fdcf // fdiv v15, v14, v0
+	WORD $0x4e2dd5f0 // fadd v16, v15, v13
+	WORD $0x4eadd611 // fsub v17, v16, v13
+	WORD $0x6e31dc12 // fmul v18, v0, v17
+	FMOVQ F18, 32(R0)
+	FMOVQ 48(R15), F19
+	FMOVQ 48(R0), F20
+	WORD $0x6e20fe95 // fdiv v21, v20, v0
+	WORD $0x4e33d6b6 // fadd v22, v21, v19
+	WORD $0x4eb3d6d7 // fsub v23, v22, v19
+	WORD $0x6e37dc18 // fmul v24, v0, v23
+	FMOVQ F24, 48(R0)
+	ADD $64, R0
+	SUBS $1, R1
+	BNE loop
+	RET
+
 // func scaleMulNEON(dst, x, weight *float32, r float32, blocks int)
 TEXT ·scaleMulNEON(SB), NOSPLIT, $0-40
 	MOVD dst+0(FP), R0

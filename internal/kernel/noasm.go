@@ -41,6 +41,10 @@ func (v variant) scale(x *float32, s float32, blocks int) {
 	scaleGo(x, s, blocks)
 }
 
+func (v variant) roundTo(x *float32, step float32, blocks int) {
+	roundToGo(x, step, blocks)
+}
+
 func (v variant) scaleMul(dst, x, weight *float32, r float32, blocks int) {
 	scaleMulGo(dst, x, weight, r, blocks)
 }
@@ -103,6 +107,10 @@ func (v variant) klSum(acc *[16]float32, student, teacher *float32, lse float32,
 
 func (v variant) dotRows(dst, x, matrix *float32, ld int, rows *int32, fours, blocks int) {
 	dotRowsGo(dst, x, matrix, ld, rows, fours, blocks)
+}
+
+func (v variant) sumRows(sum, table *[64]float32, rows *int32, factors *float32, n int) {
+	sumRowsGo(sum, table, rows, factors, n)
 }
 
 func (v variant) decodeF16(dst *float32, src *byte, blocks int) {

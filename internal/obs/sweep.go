@@ -111,6 +111,7 @@ func (f *Factor) blockEnd(c1, span, block int) int {
 func (f *Factor) visit(t *triangle, w, ahead *kernel.Panels, dense []float32, p int, errs []float32, s1, s2, end, tile int, s Strategy, parted Parted) {
 	row := p * width
 	n := min(width, w.Rows-row)
+	var q [width]float32 // It escapes to the heap, so all columns share it.
 	for t1, t2 := s1, s1; t1 < s2; t1 = t2 {
 		t2 = min(t1+tile, s2)
 		if parted != nil {
@@ -124,11 +125,10 @@ func (f *Factor) visit(t *triangle, w, ahead *kernel.Panels, dense []float32, p 
 		for j := t1; j < t2; j++ {
 			x := (*[width]float32)(w.Data[(p*f.cols+j)*width:])
 			e := (*[width]float32)(errs[(j-s1)*width:])
-			var q [width]float32
+			f.feed(t, w, p, errs[(t1-s1)*width:], t1, j, j, j+1)
 			s.Round(q[:n], x[:n], row, j)
 			t.errors(e, &q, x, dense, (p*f.cols+j)*width, j)
 			*x = q
-			f.feed(t, w, p, e[:], j, j+1, j+1, t2)
 		}
 		f.feed(t, w, p, errs[(t1-s1)*width:], t1, t2, t2, end)
 	}
@@ -147,11 +147,10 @@ func (f *Factor) lookAhead(t *triangle, ahead, w *kernel.Panels, dense []float32
 	for t1 := first; t1 < last; t1 += tile {
 		t2 := min(t1+tile, last)
 		for j := t1; j < t2; j++ {
+			f.feed(t, ahead, p, errs[:], t1, j, j, j+1)
 			e := errs[(j-t1)*width:][:width]
-			for i, x := range ahead.Data[at(j):at(j+1)] {
-				e[i] = dense[at(j)+i] - x
-			}
-			f.feed(t, ahead, p, e, j, j+1, j+1, t2)
+			copy(e, dense[at(j):])
+			kernel.AddScaled(e, ahead.Data[at(j):at(j+1)], -1)
 		}
 		f.feed(t, ahead, p, errs[:(t2-t1)*width], t1, t2, t2, last)
 	}
@@ -161,9 +160,8 @@ func (f *Factor) lookAhead(t *triangle, ahead, w *kernel.Panels, dense []float32
 // the dense ones, become q.
 func (t *triangle) errors(e, q, x *[width]float32, dense []float32, at, j int) {
 	if t.pulls {
-		for i, w := range dense[at:][:width] {
-			e[i] = w - q[i]
-		}
+		copy(e[:], dense[at:])
+		kernel.AddScaled(e[:], q[:], -1)
 		return
 	}
 	inverse := t.inverse[j]
@@ -175,7 +173,7 @@ func (t *triangle) errors(e, q, x *[width]float32, dense []float32, at, j int) {
 // feed adds U[k1:k2]ᵀ · errs, where errs is [k2-k1][32], to the columns [from, to) of a panel.
 func (f *Factor) feed(t *triangle, w *kernel.Panels, p int, errs []float32, k1, k2, from, to int) {
 	e := kernel.Panels{Rows: width, Cols: k2 - k1, Data: errs}
-	for from < to {
+	for k1 < k2 && from < to {
 		u := &t.stripes[from/stripe]
 		next := min(to, from-from%stripe+stripe)
 		kernel.MatMul(w.Data[(p*f.cols+from)*width:], width, u.data[from%stripe*u.ld+k1:], u.ld, next-from, &e, 0, 1, true)

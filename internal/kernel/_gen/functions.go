@@ -78,6 +78,17 @@ func elementwise[P, V any](g blockwise[P, V], i isa) {
 	})
 	g.end()
 
+	g.function(i, "roundTo", "x *float32, step float32, blocks int", `computes, for 16·blocks elements, blocks >= 1,
+
+	x[i] = step * ((x[i]/step + 3<<22) - 3<<22)`)
+	x, s = g.argument("x"), g.splat("step")
+	g.useExp()
+	g.loop([]P{x}, func() {
+		shift := g.constant("magic")
+		g.store(g.mul(s, g.sub(g.add(g.div(g.load(x), s), shift), shift)), x)
+	})
+	g.end()
+
 	g.function(i, "scaleMul", "dst, x, weight *float32, r float32, blocks int", `computes, for 16·blocks elements, blocks >= 1,
 
 	dst[i] = weight[i] * float32(x[i]*r)`)

@@ -15,6 +15,7 @@ func vector(g *gen) {
 	for _, i := range []isa{avx512, avx2} {
 		functions[reg.GPVirtual, vec](g, i)
 		g.dotRows(i)
+		g.sumRows(i)
 	}
 }
 

@@ -1,0 +1,44 @@
+package kernel
+
+import "unsafe"
+
+// SumRows sets sum to Σ factors[i]·table[rows[i]]. Each element is one chain of fused multiply-adds
+// in the order of rows, so all variants return the same bits. It panics if rows and factors differ
+// in length, or if a row is outside the table.
+func SumRows(sum *[64]float32, table [][64]float32, rows []int32, factors []float32) {
+	if sameLength("SumRows", len(rows), len(factors)) == 0 {
+		clear(sum[:])
+		return
+	}
+	for _, row := range rows {
+		_ = &table[row]
+	}
+	current().sumRows(sum, &table[0], &rows[0], &factors[0], len(rows))
+}
+
+func sumRowsGo(sum, table *[64]float32, rows *int32, factors *float32, n int) {
+	clear(sum[:])
+	v, by := current(), unsafe.Slice(factors, n) // NEON has no kernel of its own for the whole sum.
+	for i, row := range unsafe.Slice(rows, n) {
+		v.addScaled(&sum[0], &unsafe.Slice(table, row+1)[row][0], by[i], len(sum)/lanes)
+	}
+}
+
+// RoundTo rounds each element of x to the nearest multiple of step, ties to even. The elements must
+// be smaller than 2²² steps.
+func RoundTo(x []float32, step float32) {
+	v, whole := current(), len(x)&^(lanes-1)
+	for i := 0; i < whole; i += callBlocks * lanes {
+		v.roundTo(&x[i], step, min(callBlocks, (whole-i)/lanes))
+	}
+	roundEach(x[whole:], step)
+}
+
+func roundToGo(x *float32, step float32, blocks int) { roundEach(unsafe.Slice(x, blocks*lanes), step) }
+
+func roundEach(x []float32, step float32) {
+	const shift = 3 << 22 // A sum with it has no bits below the unit.
+	for i, v := range x {
+		x[i] = step * ((v/step + shift) - shift)
+	}
+}
