@@ -19,9 +19,14 @@ type correlations []float64 // √(32767/g_jj), or 0 where the input was always 
 
 // correlations returns those of the sum, of which only the diagonal has to be known.
 func (in Inputs) correlations() correlations {
-	c := make(correlations, in.Cols)
+	return correlationsOf(in.Sum, in.Cols, in.Cols+1)
+}
+
+// correlationsOf returns the scales for a diagonal of n elements that lie stride apart.
+func correlationsOf(diagonal []float32, n, stride int) correlations {
+	c := make(correlations, n)
 	for j := range c {
-		if d := in.Sum[j*in.Cols+j]; d > 0 {
+		if d := diagonal[j*stride]; d > 0 {
 			c[j] = math.Sqrt(math.MaxInt16 / float64(d))
 		}
 	}
@@ -30,7 +35,11 @@ func (in Inputs) correlations() correlations {
 
 // code returns the number that stands for element (i, j).
 func (c correlations) code(x float32, i, j int) int16 {
-	v := math.RoundToEven(float64(x) * float64(c[i]*c[j]))
+	v := float64(float64(x) * float64(c[i]*c[j]))
+	if v > -math.MaxInt16 && v < math.MaxInt16 { // This common case avoids the slow min and max.
+		const shift = 3 << 51 // A sum with it has no bits below the unit.
+		return int16((v + shift) - shift)
+	}
 	return int16(max(-math.MaxInt16, min(math.MaxInt16, v)))
 }
 
@@ -106,12 +115,14 @@ func (in Inputs) appendCorrelations(threads int, data []byte) []byte {
 // readCorrelations sets the sum from the start of data, which is long enough, and returns the rest.
 func (in Inputs) readCorrelations(threads int, data []byte) []byte {
 	n := in.Cols
-	for j := range n {
-		in.Sum[j*n+j] = math.Float32frombits(binary.LittleEndian.Uint32(data[4*j:]))
+	diagonal := make([]float32, n)
+	for j := range diagonal {
+		diagonal[j] = math.Float32frombits(binary.LittleEndian.Uint32(data[4*j:]))
 	}
 	data = data[4*n:]
-	c := in.correlations()
+	c := correlationsOf(diagonal, n, 1)
 	in.upper(threads, func(i, first int, row []float32) {
+		in.Sum[i*n+i] = diagonal[i] // Setting it here spreads the page faults over the threads.
 		at := data[in.rowStart(i):]
 		for k := range row {
 			row[k] = c.value(int16(binary.LittleEndian.Uint16(at[2*k:])), i, first+k)

@@ -100,10 +100,11 @@ type storedInputs struct {
 
 // PutInputs stores the statistics of the inputs of a block, so that levels that are asked for later
 // need no other calibration. It replaces those that are there.
-func (b *Bank) PutInputs(block int, all []Inputs) error { return b.PutInputsOn(1, block, all) }
+func (b *Bank) PutInputs(block int, all []Inputs) error { return b.EncodeInputs(1, block, all)() }
 
-// PutInputsOn is [Bank.PutInputs] on the given number of threads.
-func (b *Bank) PutInputsOn(threads, block int, all []Inputs) error {
+// EncodeInputs does the first half of [Bank.PutInputs] on the given number of threads, and returns a
+// function that stores the result. The caller may change the sums while that function runs.
+func (b *Bank) EncodeInputs(threads, block int, all []Inputs) (store func() error) {
 	var size int64
 	for _, in := range all {
 		size += in.Bytes()
@@ -120,6 +121,10 @@ func (b *Bank) PutInputsOn(threads, block int, all []Inputs) error {
 			data = in.appendSum(threads, data, in.Sum)
 		}
 	}
+	return func() error { return b.storeInputs(block, all, data) }
+}
+
+func (b *Bank) storeInputs(block int, all []Inputs, data []byte) error {
 	sum := sha256.Sum256(data)
 	head, err := json.Marshal(storedInputs{version, b.header.ID(), hex.EncodeToString(sum[:]), all})
 	if err != nil {

@@ -1,11 +1,14 @@
 package model
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
+	"runtime"
 	"sync"
 
 	"github.com/paretopress/paretopress/internal/packed"
+	"github.com/paretopress/paretopress/internal/workpool"
 )
 
 // repairNumbers is the way forward from a NaN or an infinity among the weights.
@@ -40,14 +43,19 @@ func (c *Checkpoint) checkFinite(embedding bool) error {
 	if _, passed := finiteFiles.Load(key); passed {
 		return nil
 	}
-	for _, t := range c.storedTensors() {
+	tensors := c.storedTensors()
+	errs := make([]error, len(tensors)) // The first tensor's error counts, whichever thread is faster.
+	pool := workpool.NewPool(runtime.GOMAXPROCS(0))
+	defer pool.Close()
+	pool.Run(len(tensors), func(i int) {
+		t := tensors[i]
 		lookedUp := t.Name == ggmlEmbedding+weightSuffix || t.Name == "model.embed_tokens.weight"
-		if !t.decodable() || (lookedUp && !c.config.TieEmbeddings) != embedding {
-			continue
+		if t.decodable() && (lookedUp && !c.config.TieEmbeddings) == embedding {
+			errs[i] = t.Check()
 		}
-		if err := t.Check(); err != nil {
-			return fmt.Errorf("model: %s: %w", c.ref, advise(err, repairNumbers))
-		}
+	})
+	if err := cmp.Or(errs...); err != nil {
+		return fmt.Errorf("model: %s: %w", c.ref, advise(err, repairNumbers))
 	}
 	if len(c.Paths()) > 0 {
 		finiteFiles.Store(key, true)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
@@ -105,7 +106,11 @@ func Calibrate(ctx context.Context, s *evaluator.Slot, b *bank.Bank, windows [][
 				}
 				stored = append(stored, in)
 			}
-			keep = b.PutInputsOn(s.Threads, block, stored) == nil // they only save time, and the disk may be full
+			// Hashing and writing use one thread, so the others build levels meanwhile.
+			var storing sync.WaitGroup
+			defer storing.Wait()
+			store := b.EncodeInputs(s.Threads, block, stored)
+			storing.Go(func() { keep = store() == nil }) // they only save time, and the disk may be full
 		}
 		return visit(block, grams)
 	}, nil)

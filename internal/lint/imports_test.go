@@ -65,7 +65,7 @@ var arrows = map[string][]string{
 	"quant":                            {"internal/kernel", "internal/obs", "internal/packed", "internal/exact", "internal/float16"},
 	"sparseft":                         {"internal/safetensors"},
 	"engine":                           {"model", "internal/kernel", "internal/exact", "internal/fault", "objective", "internal/float16", "internal/machine", "internal/workpool"},
-	"model":                            {"internal/float16", "internal/machine", "model/gguf", "model/tokenizer", "internal/ordered", "internal/exact", "internal/fault", "internal/builtin", "internal/safetensors", "internal/packed", "internal/plaintext", "internal/purpose"},
+	"model":                            {"internal/float16", "internal/machine", "model/gguf", "model/tokenizer", "internal/ordered", "internal/exact", "internal/fault", "internal/builtin", "internal/safetensors", "internal/packed", "internal/plaintext", "internal/purpose", "internal/workpool"},
 	"model/tokenizer":                  {"model/gguf", "internal/fault"},
 	"model/imatrix":                    {"model/gguf", "internal/fault", "internal/packed"},
 	"model/gguf":                       {"internal/fault", "internal/safetensors", "internal/packed"},
