@@ -78,12 +78,25 @@ func try(ctx context.Context, o evaluator.Options, path string, window []int32, 
 	return &Trial{Runtime: runtime, Tokens: len(window) - 1, NLL: nll}, nil
 }
 
-// try runs the file of a candidate, and scores the candidate's weights on the same tokens.
-func (x *Subject) try(ctx context.Context, path string, candidate model.Variant, report payload.Reporter) (*Trial, error) {
+// shortenWindows cuts a single window of text to the tokens of the trial, so that one pass of the
+// candidate serves both checks of a file.
+func (x *Subject) shortenWindows() {
+	if w := x.Windows; w.Len() == 1 && w.Counted == nil {
+		x.Windows.Tokens = [][]int32{w.Tokens[0][:min(len(w.Tokens[0]), trialTokens)]}
+	}
+}
+
+// try runs the file of a candidate. It scores the candidate's weights on the same tokens, unless the
+// check of the file has done so.
+func (x *Subject) try(ctx context.Context, path string, candidate model.Variant, check NLLCheck, report payload.Reporter) (*Trial, error) {
 	window := x.Windows.Tokens[0]
 	t, err := try(ctx, x.Options, path, window, report)
 	if t == nil || t.Skipped != "" {
 		return t, err
+	}
+	if x.Windows.Len() == 1 && x.Windows.Counted == nil && len(window) == t.Tokens+1 && !x.adapter {
+		t.Weights = check.Evaluated
+		return t, nil
 	}
 	scores, err := x.Slot.Score(ctx, [][]int32{window[:t.Tokens+1]}, nil, []model.Variant{exactInputs(candidate)}, nil)
 	if err != nil {

@@ -185,6 +185,9 @@ func Write(ctx context.Context, x *Subject, in Input, report payload.Reporter) (
 			return out, err
 		}
 	}
+	if in.OfRun && in.Format == FormatGGUF {
+		x.shortenWindows()
+	}
 	want, _, err := x.NLL(ctx, x.Slot, exactInputs(candidate), report.Noted("evaluate"))
 	if err != nil {
 		return out, err
@@ -218,7 +221,7 @@ func Write(ctx context.Context, x *Subject, in Input, report payload.Reporter) (
 		return out, err
 	}
 	if in.Format == FormatGGUF {
-		if made.trial, err = x.try(ctx, first, candidate, report); err != nil {
+		if made.trial, err = x.try(ctx, first, candidate, check, report); err != nil {
 			return out, err
 		}
 	}

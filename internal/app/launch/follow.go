@@ -19,6 +19,10 @@ import (
 
 const (
 	pollInterval = 500 * time.Millisecond
+	// Each question costs the server about 10 ms of CPU time. Once a job has been followed for
+	// slowPollAfter, it is asked only every slowPollInterval.
+	slowPollAfter    = time.Minute
+	slowPollInterval = 2 * time.Second
 	// statusTimeout limits a question about a job, so that one that no worker answers does not keep
 	// follow from what has happened meanwhile.
 	statusTimeout = 10 * time.Second
@@ -48,6 +52,7 @@ func (ln *Launcher) Follow(ctx context.Context, b *Backend, id string, again fun
 	defer func() { forget() }()
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
+	slowDown := time.After(slowPollAfter)
 	silence := silence{since: time.Now()}
 	waiting := false
 	for {
@@ -69,6 +74,8 @@ func (ln *Launcher) Follow(ctx context.Context, b *Backend, id string, again fun
 				p.FinishAll()
 			}
 			return runError(err)
+		case <-slowDown:
+			tick.Reset(slowPollInterval)
 		case <-tick.C:
 		}
 		if ln.moved(b) {
