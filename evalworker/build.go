@@ -55,7 +55,7 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 	visit := func(ctx context.Context, grams []evaluator.Gram, note func(string)) error {
 		return build.Block(ctx, need, grams, note)
 	}
-	build.ByExpert = r.Prepared.Experts != ""
+	build.ByExpert, build.LateScales = r.Prepared.Experts != "", r.Prepared.Experts == builder.LateScalesVersion
 	var squares map[string][][]float64
 	if r.Prepared.Imatrix != "" {
 		if squares, err = inputs.ImatrixSquares(r, s.Config()); err != nil {

@@ -26,7 +26,7 @@ func (w *Workbench) Prepare(ctx context.Context, in payload.PrepareInput, report
 		return out, err
 	}
 	defer w.host.Pool.Release(o.Slot)
-	job, s, ck, split := o.Job, o.Slot, o.Slot.Checkpoint, o.Split
+	job, s, ck := o.Job, o.Slot, o.Slot.Checkpoint
 	r, need, err := o.Plan(in.Folder, in.Whole)
 	if err != nil {
 		return out, err
@@ -38,10 +38,10 @@ func (w *Workbench) Prepare(ctx context.Context, in payload.PrepareInput, report
 	if err := r.CheckSearch(); err != nil { // before anything is built
 		return out, fault.Mark(fault.ErrJob, err)
 	}
-	if err := r.Pin(split, o.Files); err != nil {
+	if err := r.Pin(o.Split, o.Files); err != nil {
 		return out, err
 	}
-	if err := measureTimes(ctx, r, s, split.Search.Tokens[0], report); err != nil {
+	if err := measureTimes(ctx, r, s, o.Split.Search.Tokens[0], report); err != nil {
 		return out, err
 	}
 	if p.OnDemand() {

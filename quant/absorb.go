@@ -33,9 +33,9 @@ func absorb(f *obs.Factor, w []float32, rows, cols int, nearest func(row, col in
 // checkOverflow returns an error that names the first weight that error feedback has made infinite
 // or NaN, if there is one.
 func checkOverflow(w *kernel.Panels) error {
-	at := slices.IndexFunc(w.Data, func(x float32) bool { return !(math.Abs(float64(x)) <= math.MaxFloat32) })
-	if at < 0 {
+	if kernel.Finite(w.Data) {
 		return nil
 	}
+	at := slices.IndexFunc(w.Data, func(x float32) bool { return !(math.Abs(float64(x)) <= math.MaxFloat32) })
 	return fmt.Errorf("row %d: the weight in column %d overflows in error feedback", at/(w.Cols*width)*width+at%width, at/width%w.Cols)
 }

@@ -223,7 +223,13 @@ func (s *blockScales) pack(k *kernel.Panels) (packed.Matrix, error) {
 	t := s.form.typ
 	data := make([]byte, t.Bytes(k.Rows, k.Cols))
 	codes := make([]float32, k.Rows*k.Cols)
-	kernel.RowMajor(codes, k.Data, k.Rows, k.Cols)
+	for row := 0; row < k.Rows; row += width {
+		kernel.Transpose(codes[row*k.Cols:], k.Cols, k.Data[row*k.Cols:], width, k.Cols, min(width, k.Rows-row))
+	}
+	var codeOf [256]uint8 // Every k is an integer that fits in a signed byte.
+	for i := range codeOf {
+		codeOf[i] = s.form.code(float64(int8(i)))
+	}
 	var out packed.GGMLBlock
 	for i := range s.all {
 		from := &s.all[i]
@@ -232,7 +238,7 @@ func (s *blockScales) pack(k *kernel.Panels) (packed.Matrix, error) {
 			b.scales[j], b.mins[j] = int(from.scales[j]), int(from.mins[j])
 		}
 		for j, c := range codes[i*t.Block():][:t.Block()] {
-			out.Codes[j] = s.form.code(float64(c))
+			out.Codes[j] = codeOf[uint8(int32(c))]
 		}
 		s.form.pack(data[i*t.BlockBytes():], &out, &b)
 	}

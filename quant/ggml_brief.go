@@ -13,40 +13,17 @@ import (
 
 // chooseBriefly is [form.choose] for super-blocks.
 func (f *form) chooseBriefly(b *ggmlBlock, x, v []float64) bool {
-	var cover realScales // at which no weight is clipped
-	var largest, lowest float64
-	subs := superSize / f.sub
-	for s := range subs {
-		switch low, high := minMax(f.part(x, s)); {
-		case f.affine:
-			low = min(low, 0)
-			cover.scales[s], cover.mins[s] = (high-low)/f.top, -low
-		case high > -low: // the range of k is longer below 0
-			cover.scales[s] = high / f.low
-		default:
-			cover.scales[s] = low / f.low
-		}
-		if lowest = max(lowest, cover.mins[s]); math.Abs(cover.scales[s]) > math.Abs(largest) {
-			largest = cover.scales[s]
-		}
-	}
-	// The units leave room above the largest scale, since a scale that wastes codes may fit better.
-	c := superBlock{d: float16.EncodeF16(float32(1.15 * largest / float64(f.scaleLow)))}
-	if f.affine {
-		c.d, c.dmin = float16.EncodeF16(float32(1.03*largest/float64(f.scaleTop))), float16.EncodeF16(float32(1.03*lowest/float64(f.minTop)))
-	}
-	if size := c.d & 0x7fff; size >= infinite || c.dmin >= infinite || size < leastUnit {
+	var cover realScales
+	d, dmin, ok := f.coveringUnits(&cover, x)
+	if !ok {
 		return f.chooseSuper(b, x, v)
 	}
+	var c superBlock
 	t := integerTrials{errorBatch: errorBatch{f: f, trials: f.trials()}, c: &c}
-	t.d, t.dmin = float16.DecodeF16(c.d), float16.DecodeF16(c.dmin)
+	t.setUnits(d, dmin)
+	subs := superSize / f.sub
 	for s := range subs {
-		t.s, t.x, t.v = s, f.part(x, s), f.part(v, s)
-		if c.errs[s] = math.Inf(1); f.affine {
-			t.affine(cover.scales[s], cover.mins[s])
-		} else {
-			t.linear(cover.scales[s])
-		}
+		t.search(s, cover.scales[s], cover.mins[s], f.part(x, s), f.part(v, s))
 		c.err += c.errs[s]
 	}
 	if f.affine {
@@ -61,6 +38,38 @@ func (f *form) chooseBriefly(b *ggmlBlock, x, v []float64) bool {
 	return true
 }
 
+// cover returns the scale and the minimum at which no weight between low and high is clipped.
+func (f *form) cover(low, high float64) (scale, minimum float64) {
+	switch {
+	case f.affine:
+		low = min(low, 0)
+		return (high - low) / f.top, -low
+	case high > -low: // the range of k is longer below 0
+		return high / f.low, 0
+	}
+	return low / f.low, 0
+}
+
+// coveringUnits sets cover for each sub-block of x, and returns units that can express all of it.
+// ok is false if these are too large or too small for binary16.
+func (f *form) coveringUnits(cover *realScales, x []float64) (d, dmin uint16, ok bool) {
+	var largest, lowest float64
+	for s := range superSize / f.sub {
+		cover.scales[s], cover.mins[s] = f.cover(minMax(f.part(x, s)))
+		if lowest = max(lowest, cover.mins[s]); math.Abs(cover.scales[s]) > math.Abs(largest) {
+			largest = cover.scales[s]
+		}
+	}
+	// The units leave room above the largest scale, since a scale that wastes codes may fit better.
+	if f.affine {
+		d, dmin = float16.EncodeF16(float32(1.03*largest/float64(f.scaleTop))), float16.EncodeF16(float32(1.03*lowest/float64(f.minTop)))
+	} else {
+		d = float16.EncodeF16(float32(1.15 * largest / float64(f.scaleLow)))
+	}
+	size := d & 0x7fff
+	return d, dmin, size < infinite && dmin < infinite && size >= leastUnit
+}
+
 // leastUnit is the smallest binary16 number, as bits, that is within a twentieth of any number that
 // rounds to it. Smaller units need the search that tries several.
 const leastUnit = 10
@@ -73,6 +82,20 @@ type integerTrials struct {
 	s       int
 	x, v    []float64
 	pairs   [maxErrors][2]int // scale and minimum of the waiting trials
+}
+
+func (t *integerTrials) setUnits(d, dmin uint16) {
+	t.c.d, t.c.dmin, t.d, t.dmin = d, dmin, float16.DecodeF16(d), float16.DecodeF16(dmin)
+}
+
+// search sets the integers of sub-block s, starting from the result of [form.cover].
+func (t *integerTrials) search(s int, cover, minimum float64, x, v []float64) {
+	t.s, t.x, t.v = s, x, v
+	if t.c.errs[s] = math.Inf(1); t.f.affine {
+		t.affine(cover, minimum)
+	} else {
+		t.linear(cover)
+	}
 }
 
 // try tries a scale and a minimum, if the type can store them.

@@ -21,6 +21,10 @@ const maxFits = 8
 // minMax returns the range of weights.
 func minMax(x []float64) (low, high float64) {
 	low, high = x[0], x[0]
+	for ; len(x) >= 4; x = x[4:] { // Only one comparison in four has to wait for the previous one.
+		low = min(low, min(min(x[0], x[1]), min(x[2], x[3])))
+		high = max(high, max(max(x[0], x[1]), max(x[2], x[3])))
+	}
 	for _, w := range x {
 		low, high = min(low, w), max(high, w)
 	}

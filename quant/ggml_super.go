@@ -60,7 +60,14 @@ func nearestInt(x float64, unit uint16, low, top int) int {
 	if u == 0 {
 		return 0
 	}
-	return int(math.RoundToEven(min(max(x/float64(u), float64(low)), float64(top))))
+	// Comparisons are several times faster than min and max, which must pass NaN on.
+	switch x /= float64(u); {
+	case x > float64(top):
+		return top
+	case x > float64(low):
+		return int((x + shift) - shift)
+	}
+	return low
 }
 
 // chooseSuper searches for binary16 numbers and integers together. It first finds the best scale

@@ -209,6 +209,8 @@ func (s Spec) build(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix, 
 			passes = 0
 		}
 		return s.descend(w, rows, cols, f, passes)
+	case s.method == GPTQ && f.LateScales && s.ggml != 0 && s.ggml.Codebook() == nil:
+		return sweepLate(s.ggml, w, rows, cols, f)
 	case s.ggml != 0:
 		return s.blocks(w, rows, cols, f)
 	case s.method == FP8:

@@ -36,8 +36,12 @@ type Builder struct {
 	// gives errors 3 to 44 % larger (Granite 3.1 1B-A400M). Experts are most of a mixture's
 	// weights, so their scales get the brief search.
 	ByExpert bool
-	Edition  level.Edition // of the levels; it must be the bank's
-	Aliases  bool          // each level gets its number of bits as an alias, which is unique within a unit
+	// LateScales changes ByExpert for levels of ggml types. It replaces coordinate descent by
+	// [WithoutDescent], which has the same errors on experts in about half of the time. Samples
+	// ignore the experts' own Gram matrices, so they differ from the rows of whole levels.
+	LateScales bool
+	Edition    level.Edition // of the levels; it must be the bank's
+	Aliases    bool          // each level gets its number of bits as an alias, which is unique within a unit
 
 	Result payload.BuildLevelsResult // of all blocks so far
 	mu     sync.Mutex                // guards it

@@ -13,8 +13,23 @@ import (
 	"github.com/paretopress/paretopress/model"
 )
 
-// ExpertsVersion names the way in which new runs round stacks of experts: see [Builder.ByExpert].
-const ExpertsVersion = "experts/2"
+// These versions name the ways in which runs round stacks of experts.
+const (
+	ExpertsVersion    = "experts/2" // See [Builder.ByExpert].
+	LateScalesVersion = "experts/3" // See [Builder.LateScales].
+)
+
+// WithoutDescent returns the GPTQ level that [Builder.LateScales] builds in place of a level with
+// coordinate descent. It returns all other levels unchanged, and also types with a codebook, whose
+// errors would grow by 5 %.
+func WithoutDescent(l level.Level) level.Level {
+	if kind, ok := strings.CutPrefix(l.String(), "cd-"); ok && kind == l.Type() && l.OrdersInputs() {
+		if swept, err := level.Parse("gptq-" + kind); err == nil {
+			return swept
+		}
+	}
+	return l
+}
 
 // WithoutFeedback returns the level that builds a type of ggml or MLX from mean squares alone, and
 // any other level as it is. Without correlations, the search of scales is all that there is to do.
@@ -42,6 +57,9 @@ func (b *Builder) stackInputs(g evaluator.Gram) *stackInputs {
 		return nil
 	}
 	last := slices.ContainsFunc(b.Checkpoint.Config().ExpertOutputs(), func(m model.Module) bool { return m.Name == g.Modules[0] })
+	if b.LateScales && b.Sample != nil { // A sample has too few rows of an expert to pay for its factor.
+		g.Own = nil
+	}
 	return &stackInputs{b: b, gram: g, last: last}
 }
 
@@ -62,6 +80,9 @@ func (s *stackInputs) job(ctx context.Context, l level.Level) (_ level.Level, _ 
 			return l, s.diagonal, err
 		}
 		return WithoutFeedback(l), s.diagonal, nil
+	}
+	if s.b.LateScales {
+		l = WithoutDescent(l)
 	}
 	if s.whole == nil {
 		s.whole, err = s.factors(ctx, l.OrdersInputs())
@@ -88,7 +109,7 @@ func (s *stackInputs) factors(ctx context.Context, ordered bool) ([]*obs.Factor,
 				return nil, err
 			}
 			// Without its own Gram matrix, descent gains 1 to 2 % for a third of the time.
-			f.Brief, f.SweepOnly, shared[reached] = true, true, f
+			f.Brief, f.SweepOnly, f.LateScales, shared[reached] = true, true, s.b.LateScales, f
 		}
 		all[e] = shared[reached]
 	}
@@ -157,8 +178,26 @@ func (s *stackInputs) ownGram(e int) (sum []float32, tokens int) {
 	if !s.last {
 		kernel.AddScaled(sum, g.Sum, float32(g.Cols)/float32(g.Tokens))
 		tokens += g.Cols
+	} else if s.b.LateScales {
+		addEqualInputs(sum, g.Cols)
 	}
 	return sum, tokens
+}
+
+// equalShare is the part of its mean that is added to the diagonal of the Gram matrix of an expert's
+// last matrix. These inputs are sparse, and other texts activate other channels. On Granite 3.1
+// 1B-A400M, this lowers the errors on held-out text by 5 to 7 %.
+const equalShare = 0.4
+
+// addEqualInputs adds [equalShare] to a Gram matrix, in place.
+func addEqualInputs(sum []float32, cols int) {
+	mean := 0.0
+	for j := range cols {
+		mean += float64(sum[j*cols+j]) / float64(cols)
+	}
+	for j := range cols {
+		sum[j*cols+j] += float32(equalShare * mean)
+	}
 }
 
 // own returns the factor of an expert's own Gram matrix.
@@ -169,8 +208,11 @@ func (s *stackInputs) own(e int, ordered bool) (*obs.Factor, error) {
 	if err != nil {
 		return nil, fault.Job("builder: Hessian of expert %d of %s: %w", e, g.Modules[0], err)
 	}
-	if f.Brief = true; ordered {
+	// Factoring now keeps the threads that share an expert's rows from waiting for each other.
+	if f.Brief, f.LateScales = true, s.b.LateScales; ordered {
 		f.OrderByInput()
+	} else if f.LateScales {
+		f.InverseDiag()
 	}
 	return f, nil
 }

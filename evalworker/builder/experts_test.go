@@ -53,6 +53,11 @@ func expertInputs(module model.Module, tokens []int, seed uint64) evaluator.Gram
 // TestByExpert judges the experts' outputs on inputs that were not calibrated on, beside importance
 // data. One expert has no token and one has three.
 func TestByExpert(t *testing.T) {
+	t.Run(ExpertsVersion, func(t *testing.T) { testByExpert(t, false) })
+	t.Run(LateScalesVersion, func(t *testing.T) { testByExpert(t, true) })
+}
+
+func testByExpert(t *testing.T, late bool) {
 	ck, err := model.OpenAny(modeltest.ConvertedFamilies()["mixtral"].Folder(t))
 	require.NoError(t, err)
 	defer func() { _ = ck.Close() }()
@@ -79,7 +84,7 @@ func TestByExpert(t *testing.T) {
 			store, err := bank.Create(filepath.Join(t.TempDir(), "bank"), bank.Header{Model: "m"})
 			require.NoError(t, err)
 			t.Cleanup(func() { _ = store.Close() })
-			b := &Builder{Bank: store, Checkpoint: ck, Threads: 2, Edition: level.LatestEdition, ByExpert: true}
+			b := &Builder{Bank: store, Checkpoint: ck, Threads: 2, Edition: level.LatestEdition, ByExpert: true, LateScales: late}
 			if rows != nil {
 				b.Sample = func(string, model.Weights) []int { return rows }
 			}
@@ -109,6 +114,9 @@ func TestByExpert(t *testing.T) {
 				require.Less(t, a, b)
 			}
 			require.Less(t, max(a, b), 1.15*importance) // the noise of so few weights
+		}
+		if late { // Samples ignore the experts' own Gram matrices.
+			with = without
 		}
 		rows := []int{3, 63, 64, 200, 255}
 		require.Equal(t, model.Decode(model.RowsAt(with, rows)).Data, model.Decode(build(true, rows)).Data)

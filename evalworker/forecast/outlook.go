@@ -26,7 +26,7 @@ import (
 // operations, two for each multiplication that is added.
 const (
 	gradientTokens = price.SampleWindows * 512    // that prices are read from, each forward and backward
-	checkTokens    = 2 * score.CheckWindows * 512 // that a file is compared on with its levels
+	checkTokens    = 3 * score.CheckWindows * 256 // that a file is compared on with its levels
 	factorings     = 2                            // of each input
 	usualSpeed     = 0.75                         // of products whose operands do not fit in the cache, relative to [ProductSpeed]
 	factorSpeed    = 0.7                          // relative to the speed of products
@@ -70,7 +70,7 @@ type Work struct {
 
 // WorkOf returns the work of a job on a model, without the speed of the machine.
 func WorkOf(job jobs.Run, c model.Config) Work {
-	w := Work{Tokens: job.CalibrationTokens}
+	w := Work{Tokens: inputs.CalibrationTokens(job, c, inputs.ExpertsVersion(job, c))}
 	if job = inputs.WithGeneral(job); job.WritesText() {
 		o := inputs.TextOptions(job)
 		w.Writes = int64(o.Texts) * int64(o.Tokens)

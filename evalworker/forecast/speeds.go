@@ -195,7 +195,10 @@ func (w width) row(s speeds, of levelWidth) (time.Duration, error) {
 	if of.level.Fits(w.rows, w.gram.Cols) != nil {
 		return 0, nil
 	}
-	w.factor.Brief, w.factor.SweepOnly = of.brief, of.sweepOnly
+	w.factor.Brief, w.factor.SweepOnly, w.factor.LateScales = of.brief, of.sweepOnly, of.lateScales
+	if of.level.Needs() > level.MeanSquares && !of.level.OrdersInputs() {
+		w.factor.InverseDiag() // This factors the Gram matrix, which is not part of the time for a row.
+	}
 	t, err := took(func() error {
 		return evaluator.Parallel(s.ctx, s.slot.Threads, s.slot.Threads, func(int) error {
 			_, err := of.level.Build(slices.Clone(w.weights), w.rows, w.gram.Cols, w.factor)

@@ -35,7 +35,7 @@ type levelWidth struct {
 	level level.Level
 	cols  int
 	// Of experts: see [level.Factor].
-	brief, sweepOnly bool
+	brief, sweepOnly, lateScales bool
 }
 
 // todoOf returns what is left to do for a run that has no folder yet. need has the levels that may
@@ -201,7 +201,8 @@ func (p *planner) build(levels map[string][]level.Level, samples *price.Sampler)
 			rows = samples.RowCount(dense, module)
 		}
 		stack := p.run.Prepared.Experts != "" && modules[module].Count > 1
-		own := stack && evaluator.HasOwnGrams(c.Experts, cols, p.tokens())
+		late := stack && p.run.Prepared.Experts == builder.LateScalesVersion
+		own := stack && evaluator.HasOwnGrams(c.Experts, cols, p.tokens()) && (!late || samples == nil)
 		plain := stack && modules[module].Last() && !own
 		for _, l := range all {
 			if l.Imported() {
@@ -209,8 +210,10 @@ func (p *planner) build(levels map[string][]level.Level, samples *price.Sampler)
 			}
 			if plain {
 				l = builder.WithoutFeedback(l)
+			} else if late {
+				l = builder.WithoutDescent(l)
 			}
-			p.rows[levelWidth{l, cols, stack, stack && !own}] += rows
+			p.rows[levelWidth{l, cols, stack, stack && !own, late}] += rows
 			p.bytes += l.Bytes(rows, cols)
 			pass = pass || !p.stored[min(p.run.BlockOf(module), c.Layers)]
 			if !l.Calibrated() || plain || p.run.Prepared.Imatrix != "" {

@@ -24,7 +24,8 @@ const CalibrationVersion = "dense/1"
 
 // Plan returns the run that an open job makes in a folder, before anything is written there, and
 // the levels that may come from its bank, by module. whole says that all of them are built first.
-// Scales to fold in are in it only if they are known: see [Opened.ChooseFold].
+// Scales to fold in are in it only if they are known: see [Opened.ChooseFold]. Plan removes the
+// calibration windows that the run does not need from o.Split.
 func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string][]level.Level, err error) {
 	ck := o.Slot.Checkpoint
 	before, err := rundir.ReadPrepared(folder)
@@ -43,6 +44,15 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 	if r, err = rundir.New(folder, o.Job, s); err != nil {
 		return nil, nil, err
 	}
+	experts := ExpertsVersion(o.Job, ck.Config())
+	if before != nil {
+		experts = before.Experts
+	}
+	need, all := space.InBank(s, r.Levels, o.Job)
+	hasBank := len(need) > 0 || o.Job.NeedsCosts() // whose costs lie in the bank
+	if hasBank {
+		o.limitCalibration(experts)
+	}
 	p := o.Pins(s)
 	asked, err := search.ParseTarget(o.Job.Target)
 	if err != nil {
@@ -51,19 +61,16 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 	if target != asked {
 		p.Target = target.String()
 	}
-	need, all := space.InBank(s, r.Levels, o.Job)
-	if len(need) > 0 || o.Job.NeedsCosts() { // whose costs lie in the bank
+	if hasBank {
 		var middle [][]byte
 		if levels := builder.PrecedingLevels(o.Job, need, ck.Config()); levels != nil {
 			middle = append(middle, builder.DescribeLevels(levels, ck.Config()))
 		}
 		edition := level.LatestEdition
 		if before != nil {
-			edition, p.Experts = before.Edition(), before.Experts
-		} else if ck.Config().Experts.Count > 0 {
-			p.Experts = builder.ExpertsVersion
+			edition = before.Edition()
 		}
-		if p.Experts != "" {
+		if p.Experts = experts; experts != "" {
 			middle = append(middle, []byte(p.Experts))
 		}
 		p.Bank = o.BankHeader(edition, all, middle...)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/bank"
+	"github.com/paretopress/paretopress/evalworker/builder"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -176,11 +177,7 @@ func (t priceTable) capOutliers() {
 			if own <= limit || 2*t.errors[i] >= t.errors[coarse] {
 				continue
 			}
-			factor := math.Sqrt(limit / own * (t.errors[i] / t.errors[coarse]))
-			for j := range n { // The diagonal gets the factor twice.
-				t.products[i*n+j] *= factor
-				t.products[j*n+i] *= factor
-			}
+			t.scaleCost(i, limit/own*(t.errors[i]/t.errors[coarse]))
 		}
 	}
 }
@@ -293,6 +290,9 @@ func sampledTable(r *rundir.Run, b *bank.Bank, texts []Text) (*search.Table, err
 			one := new(search.Table)
 			one.Add(changes, errors, perWindow, predictions)
 			tables[module] = priceTable{one.Products[0], one.Squares[0], one.Errors[0]}
+			if r.Prepared.Experts == builder.LateScalesVersion {
+				tables[module].steadyRatios(changes)
+			}
 			if !model.IsInBlock(module) {
 				tables[module].capOutliers()
 			}

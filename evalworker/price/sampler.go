@@ -24,7 +24,7 @@ const samplesDir = "samples"
 // Sampler gives the sampled rows of the levels that price a module.
 type Sampler struct {
 	run      *rundir.Run
-	bank     *bank.Bank // of whole levels, which serve as well: their rows have the same bits
+	bank     *bank.Bank // of whole levels, most of which serve as well: see [Sampler.hasWhole]
 	samples  *bank.Bank
 	texts    []Text
 	text     [][]int32 // the windows of all texts
@@ -83,16 +83,24 @@ func (s *Sampler) RowCount(dense model.Weights, module string) int {
 // module can be priced.
 func (s *Sampler) Lacks(module string) (out []level.Level) {
 	for _, l := range s.pricings[module].levels {
-		if name := l.String(); l.Calibrated() && !s.bank.Has(module, name) && !s.samples.Has(module, name) {
+		if name := l.String(); l.Calibrated() && !s.hasWhole(module, l) && !s.samples.Has(module, name) {
 			out = append(out, l)
 		}
 	}
 	return out
 }
 
+// hasWhole reports whether the bank has a whole level whose rows equal those of its sample.
+func (s *Sampler) hasWhole(module string, l level.Level) bool {
+	differs := s.run.Prepared.Experts == builder.LateScalesVersion && isStack(module) && l.Calibrated()
+	return !differs && s.bank.Has(module, l.String())
+}
+
+func isStack(module string) bool { return strings.Contains(module, "_exps.") }
+
 // weights returns the sampled rows of the dense weights of a module and of a level.
 func (s *Sampler) weights(l level.Level, module string, base *model.Matrix, rows []int) (model.Weights, error) {
-	if whole, err := s.bank.Weights(module, l.String()); err == nil {
+	if whole, err := s.bank.Weights(module, l.String()); err == nil && s.hasWhole(module, l) {
 		return model.RowsAt(whole, rows), nil
 	}
 	if l.Calibrated() {
@@ -182,7 +190,7 @@ func (s *Sampler) rows(dense model.Weights, module string) rowSample {
 	switch singles := bySingles(s.run); {
 	case !model.IsInBlock(module), !singles && module == model.PerLayerEmbedding:
 		return tokenSample(module, rows, s.text)
-	case !singles && strings.Contains(module, "_exps."):
+	case !singles && isStack(module):
 		return blockSample(module, rows, stackSamples*SampleRows)
 	}
 	return blockSample(module, rows, SampleRows)

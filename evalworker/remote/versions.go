@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 
+	"github.com/paretopress/paretopress/evalworker/builder"
 	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/evalworker/refine"
@@ -26,6 +27,9 @@ func versions() map[string]string {
 	return all
 }
 
+// trialKey turns away workers that would refine a model without the trial on its first blocks.
+const trialKey = "refine-trial"
+
 // runVersions is versions for a run. A worker that does not know that levels can be ruled out would
 // take the numbers of a candidate for other levels.
 func runVersions(r *rundir.Run) map[string]string {
@@ -41,7 +45,10 @@ func runVersions(r *rundir.Run) map[string]string {
 		all["rotate"] = "1"
 	}
 	if r.Job.Refines() {
-		all["refine"] = refine.Version
+		all["refine"], all[trialKey] = refine.Version, "1"
+	}
+	if r.Prepared.Experts == builder.LateScalesVersion {
+		all["experts"] = r.Prepared.Experts
 	}
 	return all
 }
@@ -55,7 +62,11 @@ func unfit(format string, args ...any) error {
 // fits returns an error if this worker would compute something else than the others do for the run
 // in a copied folder.
 func (l *Link) fits(ctx context.Context, p parcel, r *rundir.Run) error {
-	if !maps.Equal(p.Versions, runVersions(r)) {
+	mine := runVersions(r)
+	if p.Versions[trialKey] == "" { // The parcel may have been sent before an upgrade.
+		delete(mine, trialKey)
+	}
+	if !maps.Equal(p.Versions, mine) {
 		return unfit("its paretopress version differs from the one that started the run")
 	}
 	whole, _, err := r.Pinned()

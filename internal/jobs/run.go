@@ -299,7 +299,7 @@ func (j *Run) SetDefaults() {
 		set(&j.CalibrationTokens, 1<<15)
 		set(&j.Budget, 1<<19)
 	} else {
-		set(&j.CalibrationTokens, 1<<14)
+		set(&j.CalibrationTokens, DefaultCalibrationTokens)
 		set(&j.Budget, 1<<20)
 	}
 	if j.Heal != "" {
@@ -317,6 +317,9 @@ func (j *Run) SetDefaults() {
 	}
 	set(&j.Name, strings.TrimSuffix(j.ModelName(), ".gguf")+"-"+j.Space)
 }
+
+// DefaultCalibrationTokens is the default limit on calibration tokens, except for the builtin model.
+const DefaultCalibrationTokens = 1 << 14
 
 // costWindows is the number of windows that take as long as the costs of levels: a backward pass
 // over 16 counts as two forward passes.

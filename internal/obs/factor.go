@@ -31,6 +31,9 @@ type Factor struct {
 	// Brief asks operators of ggml's types for a shorter search of scales, and SweepOnly has
 	// coordinate descent end after its first sweep. They are set before any level is built.
 	Brief, SweepOnly bool
+	// LateScales makes GPTQ search for each scale of a ggml type only once, when the sweep reaches
+	// it. It is set before any level is built.
+	LateScales bool
 	// Rotation, if it is not 0, says that the Gram matrix is of inputs that were rotated in blocks
 	// of that size. Weights must be rotated likewise.
 	Rotation int
