@@ -14,6 +14,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/machine"
@@ -156,21 +157,33 @@ func (b *Bank) HasInputs(block int) bool {
 
 // Inputs returns the statistics of the inputs of a block. Errors wrap [ErrNotFound] if there are
 // none and [ErrCorrupt] if they are damaged.
-func (b *Bank) Inputs(block int) ([]Inputs, error) { return b.InputsOn(1, block) }
+func (b *Bank) Inputs(block int) ([]Inputs, error) {
+	stored, err := b.ReadInputs(block)
+	if err != nil {
+		return nil, err
+	}
+	return stored.Decode(1), nil
+}
 
-// InputsOn is [Bank.Inputs] on the given number of threads.
-func (b *Bank) InputsOn(threads, block int) ([]Inputs, error) {
-	in, err := b.localInputs(threads, block)
+// EncodedInputs are the checked statistics of a block, as its file stores them.
+type EncodedInputs struct {
+	inputs []Inputs // without their sums
+	data   []byte
+}
+
+// ReadInputs is like [Bank.Inputs], but leaves the decoding to the caller.
+func (b *Bank) ReadInputs(block int) (*EncodedInputs, error) {
+	in, err := b.localInputs(block)
 	if (errors.Is(err, ErrNotFound) || errors.Is(err, ErrCorrupt)) && b.remote.offers(inputsObject(block)) {
 		if err := b.fetchInputs(block); err != nil {
 			return nil, err
 		}
-		return b.localInputs(threads, block)
+		return b.localInputs(block)
 	}
 	return in, err
 }
 
-func (b *Bank) localInputs(threads, block int) ([]Inputs, error) {
+func (b *Bank) localInputs(block int) (*EncodedInputs, error) {
 	path := b.inputsPath(block)
 	data, err := durable.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -179,11 +192,11 @@ func (b *Bank) localInputs(threads, block int) ([]Inputs, error) {
 	if err != nil {
 		return nil, fmt.Errorf("bank: %w", err)
 	}
-	return b.parseInputs(threads, path, data)
+	return b.parseInputs(path, data)
 }
 
 // parseInputs reads the content of a file of inputs and checks it. path is for errors.
-func (b *Bank) parseInputs(threads int, path string, data []byte) ([]Inputs, error) {
+func (b *Bank) parseInputs(path string, data []byte) (*EncodedInputs, error) {
 	var s storedInputs
 	head, err := bufio.NewReader(bytes.NewReader(data)).ReadBytes('\n')
 	if err == nil {
@@ -196,12 +209,21 @@ func (b *Bank) parseInputs(threads int, path string, data []byte) ([]Inputs, err
 	if sum := sha256.Sum256(data); s.Version != version || s.Bank != b.header.ID() || s.Digest != hex.EncodeToString(sum[:]) {
 		return nil, corrupt(path, "its content does not match its digest")
 	}
-	for k := range s.Inputs {
-		in := &s.Inputs[k]
-		n := in.Cols
-		if n < 1 || n > maxInputs || int64(len(data)) < in.Bytes() {
-			return nil, corrupt(path, "it has no room for the inputs of %d columns", n)
+	left := int64(len(data))
+	for _, in := range s.Inputs {
+		if left -= in.Bytes(); in.Cols < 1 || in.Cols > maxInputs || left < 0 {
+			return nil, corrupt(path, "it has no room for the inputs of %d columns", in.Cols)
 		}
+	}
+	return &EncodedInputs{s.Inputs, data}, nil
+}
+
+// Decode returns the statistics, using the given number of threads.
+func (e *EncodedInputs) Decode(threads int) []Inputs {
+	all, data := slices.Clone(e.inputs), e.data
+	for k := range all {
+		in := &all[k]
+		n := in.Cols
 		for range in.Experts {
 			sums := make([]float32, n)
 			packed.F32.Decode(sums, data)
@@ -215,7 +237,7 @@ func (b *Bank) parseInputs(threads int, path string, data []byte) ([]Inputs, err
 			in.Sum, data = in.readSum(threads, data)
 		}
 	}
-	return s.Inputs, nil
+	return all
 }
 
 // maxInputs bounds the number of columns of a matrix, so that its square does not overflow.

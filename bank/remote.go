@@ -213,7 +213,7 @@ func (b *Bank) share(unit string, levels []Entry) error {
 // fetchInputs copies the inputs of a block from the remote.
 func (b *Bank) fetchInputs(block int) error {
 	return b.remote.take(inputsObject(block), func(data []byte) error {
-		if _, err := b.parseInputs(1, "the shared copy of the inputs of a block", data); err != nil {
+		if _, err := b.parseInputs("the shared copy of the inputs of a block", data); err != nil {
 			return err
 		}
 		return durable.Write(b.inputsPath(block), data)

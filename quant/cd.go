@@ -152,19 +152,16 @@ func (d *descent) load(row, part int) {
 	g.scale[i], g.inverse[i], g.offset[i], g.low[i], g.top[i] = a.scale, float32(a.inverse), a.offset, low, top
 }
 
-// nearest returns the k that stands for about x.
-func (d *descent) nearest(g *panelGrids, i int, x float32) float32 {
-	t := (x - g.offset[i]) * g.inverse[i]
-	if t < g.low[i] {
-		t = g.low[i]
+// nearest replaces the weights in a column of a panel by the k that stand for about them.
+func (d *descent) nearest(g *panelGrids, k *[width]float32) {
+	kernel.Place(k, k, &g.offset, &g.inverse, &g.low, &g.top)
+	if d.near == nil {
+		kernel.RoundTo(k[:], 1)
+		return
 	}
-	if t > g.top[i] {
-		t = g.top[i]
+	for i, t := range k[:] {
+		k[i] = float32(d.near.value[d.near.index(float64(t))])
 	}
-	if d.near != nil {
-		return float32(d.near.value[d.near.index(float64(t))])
-	}
-	return round(t)
 }
 
 // value returns the decoded value of k.
@@ -173,9 +170,10 @@ func (g *panelGrids) value(i int, k float32) float32 { return float32(g.scale[i]
 // round is for the sweep with error feedback.
 func (d *descent) round(q, x []float32, row, col int) {
 	g := &d.grids[row/width*d.parts()+col/d.part]
-	k := d.columns(d.k, row/width, col, col+1)
-	for i, v := range x {
-		k[i] = d.nearest(g, i, v)
+	k := (*[width]float32)(d.columns(d.k, row/width, col, col+1))
+	copy(k[:], x)
+	d.nearest(g, k)
+	for i := range q {
 		q[i] = g.value(i, k[i])
 	}
 }

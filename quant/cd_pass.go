@@ -1,6 +1,8 @@
 package quant
 
-import "github.com/paretopress/paretopress/internal/kernel"
+import (
+	"github.com/paretopress/paretopress/internal/kernel"
+)
 
 // cdTile is the number of columns within which a change of one is fed to the others by itself.
 const cdTile = 16
@@ -186,7 +188,10 @@ func (v *panelState) column(g *panelGrids, c int, delta []float32) {
 	inverse := 1 / v.diagonal[c]
 	for i := range width {
 		gradient := r[i] + float32(v.damping*e[i])
-		k[i] = v.nearest(g, i, w[i]-e[i]+float32(gradient*inverse))
+		k[i] = w[i] - e[i] + float32(gradient*inverse)
+	}
+	v.nearest(g, (*[width]float32)(k))
+	for i := range width {
 		now := w[i] - g.value(i, k[i])
 		delta[i], e[i] = now-e[i], now
 	}

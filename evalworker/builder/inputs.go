@@ -78,18 +78,9 @@ func Calibrate(ctx context.Context, s *evaluator.Slot, b *bank.Bank, windows [][
 	edition := level.EditionOf(b.Header().Operators)
 	// Stored inputs have taken their share of the disk, so what is free now says nothing.
 	keep := b.HasInputs(0) || KeepsInputs(b.Dir(), edition, s.Config())
-	for ; from < to && ctx.Err() == nil; from++ {
-		stored, err := b.InputsOn(s.Threads, from)
-		if err != nil { // damaged ones are replaced
-			break
-		}
-		var grams []evaluator.Gram
-		for _, in := range stored {
-			grams = append(grams, evaluator.Gram{Modules: in.Modules, Cols: in.Cols, Tokens: in.Tokens, Sum: in.Sum, Peak: in.Peak, Experts: in.Experts, ByExpert: in.ByExpert, Own: in.Own})
-		}
-		if err := visit(from, grams); err != nil {
-			return err
-		}
+	from, err := visitStored(ctx, s.Threads, b, from, to, visit)
+	if err != nil {
+		return err
 	}
 	if from == to || ctx.Err() != nil {
 		return ctx.Err()
@@ -114,6 +105,33 @@ func Calibrate(ctx context.Context, s *evaluator.Slot, b *bank.Bank, windows [][
 		}
 		return visit(block, grams)
 	}, nil)
+}
+
+// visitStored calls visit with the stored Gram matrices of the blocks [from, to). It stops at the
+// first block whose matrices are missing or damaged, and returns that block's number.
+func visitStored(ctx context.Context, threads int, b *bank.Bank, from, to int, visit func(int, []evaluator.Gram) error) (int, error) {
+	// Reading and hashing use one thread, so they overlap with the work on the previous block.
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	var next *bank.EncodedInputs
+	read := func(block int) {
+		if next = nil; block < to {
+			reading.Go(func() { next, _ = b.ReadInputs(block) }) // Calibration replaces what cannot be read.
+		}
+	}
+	for read(from); ; from++ {
+		if reading.Wait(); next == nil || ctx.Err() != nil {
+			return from, nil
+		}
+		var grams []evaluator.Gram
+		for _, in := range next.Decode(threads) {
+			grams = append(grams, evaluator.Gram{Modules: in.Modules, Cols: in.Cols, Tokens: in.Tokens, Sum: in.Sum, Peak: in.Peak, Experts: in.Experts, ByExpert: in.ByExpert, Own: in.Own})
+		}
+		read(from + 1)
+		if err := visit(from, grams); err != nil {
+			return from, err
+		}
+	}
 }
 
 // NoInputs returns the Gram of a matrix that calibration does not reach. If one of its levels needs

@@ -33,7 +33,7 @@ const (
 	feedbackOps    = 3                            // for each weight and column: error feedback, and a pass of descent
 	feedbackSpeed  = 0.75                         // relative to the speed of products
 	scaleTime      = 250e-9                       // seconds to choose the scale of a weight
-	briefScaleTime = 150e-9                       // likewise, of an expert, and to decode it for each batch
+	briefScaleTime = 110e-9                       // likewise, of an expert, and to decode it for each batch
 )
 
 // What the process holds, for [Ahead].
@@ -66,11 +66,14 @@ type Work struct {
 	Size    int64   // of all files, in bytes
 	Threads int     // that compute
 	Speed   float64 // operations that one of them does in a second, as [ProductSpeed] measures it; 0: times are not known
+
+	lateScales bool // See [builder.Builder.LateScales].
 }
 
 // WorkOf returns the work of a job on a model, without the speed of the machine.
 func WorkOf(job jobs.Run, c model.Config) Work {
-	w := Work{Tokens: inputs.CalibrationTokens(job, c, inputs.ExpertsVersion(job, c))}
+	experts := inputs.ExpertsVersion(job, c)
+	w := Work{Tokens: inputs.CalibrationTokens(job, c, experts), lateScales: experts == builder.LateScalesVersion}
 	if job = inputs.WithGeneral(job); job.WritesText() {
 		o := inputs.TextOptions(job)
 		w.Writes = int64(o.Texts) * int64(o.Tokens)
@@ -113,7 +116,7 @@ func Ahead(c model.Config, w Work) Outlook {
 			continue
 		}
 		feedback := float64(m.Rows) * float64(m.Cols) * float64(m.Cols)
-		if stack && !own { // without descent
+		if stack && (!own || w.lateScales) { // without descent
 			feedback /= feedbackOps
 		}
 		products += feedback

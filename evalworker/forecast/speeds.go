@@ -15,10 +15,11 @@ import (
 
 // Parts that are measured for a forecast.
 const (
-	speedRows   = 32   // that a thread builds at a level
-	speedCols   = 2048 // of these rows, and of inputs to be factored
-	speedTokens = 64   // in the shortest prefix of a window that is timed
-	speedTime   = time.Second
+	speedRows    = 32   // that a thread builds at a level
+	speedCols    = 2048 // of these rows, and of inputs to be factored
+	speedTokens  = 64   // in the shortest prefix of a window that is timed
+	scoredTokens = 256  // for each thread, when the built-in engine is timed
+	speedTime    = time.Second
 )
 
 // now is the clock of forecasts. Tests on busy machines count the processor's time instead.
@@ -87,15 +88,17 @@ func (s speeds) score() (time.Duration, error) {
 	if s.slot.Computes() != "" {
 		return s.scorePrefix()
 	}
-	windows := [][]int32{s.window}
+	prefix := s.window[:min(len(s.window), scoredTokens*s.slot.Threads)]
+	windows := [][]int32{prefix}
 	teacher, err := s.slot.Teach(s.ctx, windows, s.none(), nil)
 	if err != nil {
 		return 0, err
 	}
-	return s.blocks(func(v model.Variant) error {
+	t, err := s.blocks(func(v model.Variant) error {
 		_, err := s.slot.Score(s.ctx, windows, teacher, []model.Variant{v}, nil)
 		return err
 	})
+	return t * time.Duration(len(s.window)) / time.Duration(len(prefix)), err
 }
 
 // scorePrefix is like score for an evaluator that cannot skip blocks. It times the shortest prefix

@@ -724,6 +724,13 @@ func scaleAVX512(x *float32, s float32, blocks int)
 //go:noescape
 func roundToAVX512(x *float32, step float32, blocks int)
 
+// placeAVX512 computes, for 16·blocks elements, blocks >= 1,
+//
+//	dst[i] = min(max((x[i]-offset[i])*inverse[i], low[i]), top[i])
+//
+//go:noescape
+func placeAVX512(dst *float32, x *float32, offset *float32, inverse *float32, low *float32, top *float32, blocks int)
+
 // scaleMulAVX512 computes, for 16·blocks elements, blocks >= 1,
 //
 //	dst[i] = weight[i] * float32(x[i]*r)
@@ -895,6 +902,13 @@ func scaleAVX2(x *float32, s float32, blocks int)
 //
 //go:noescape
 func roundToAVX2(x *float32, step float32, blocks int)
+
+// placeAVX2 computes, for 16·blocks elements, blocks >= 1,
+//
+//	dst[i] = min(max((x[i]-offset[i])*inverse[i], low[i]), top[i])
+//
+//go:noescape
+func placeAVX2(dst *float32, x *float32, offset *float32, inverse *float32, low *float32, top *float32, blocks int)
 
 // scaleMulAVX2 computes, for 16·blocks elements, blocks >= 1,
 //
@@ -1577,6 +1591,17 @@ func (v variant) roundTo(x *float32, step float32, blocks int) {
 		roundToAVX2(x, step, blocks)
 	default:
 		roundToGo(x, step, blocks)
+	}
+}
+
+func (v variant) place(dst, x, offset, inverse, low, top *float32, blocks int) {
+	switch {
+	case v >= avx512:
+		placeAVX512(dst, x, offset, inverse, low, top, blocks)
+	case v >= avx2:
+		placeAVX2(dst, x, offset, inverse, low, top, blocks)
+	default:
+		placeGo(dst, x, offset, inverse, low, top, blocks)
 	}
 }
 

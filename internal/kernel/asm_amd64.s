@@ -7534,6 +7534,43 @@ loop:
 	VZEROUPPER
 	RET
 
+// func placeAVX512(dst *float32, x *float32, offset *float32, inverse *float32, low *float32, top *float32, blocks int)
+// Requires: AVX, AVX512F
+TEXT ·placeAVX512(SB), NOSPLIT, $0-56
+	MOVQ dst+0(FP), AX
+	MOVQ x+8(FP), CX
+	MOVQ offset+16(FP), DX
+	MOVQ inverse+24(FP), BX
+	MOVQ low+32(FP), SI
+	MOVQ top+40(FP), DI
+	MOVQ blocks+48(FP), R8
+
+loop:
+	VPXORQ  Z0, Z0, Z0
+	VMOVUPS (CX), Z1
+	VMOVUPS (DX), Z2
+	VSUBPS  Z2, Z1, Z1
+	VMOVUPS (BX), Z2
+	VMULPS  Z2, Z1, Z1
+	VMOVUPS (SI), Z2
+	VMAXPS  Z1, Z2, Z1
+	VSUBPS  Z1, Z0, Z1
+	VMOVUPS (DI), Z2
+	VSUBPS  Z2, Z0, Z2
+	VMAXPS  Z1, Z2, Z1
+	VSUBPS  Z1, Z0, Z1
+	VMOVUPS Z1, (AX)
+	ADDQ    $+64, AX
+	ADDQ    $+64, CX
+	ADDQ    $+64, DX
+	ADDQ    $+64, BX
+	ADDQ    $+64, SI
+	ADDQ    $+64, DI
+	DECQ    R8
+	JNZ     loop
+	VZEROUPPER
+	RET
+
 // func scaleMulAVX512(dst *float32, x *float32, weight *float32, r float32, blocks int)
 // Requires: AVX, AVX512F
 TEXT ·scaleMulAVX512(SB), NOSPLIT, $0-40
@@ -8435,6 +8472,57 @@ loop:
 	VMOVUPS Y3, 32(AX)
 	ADDQ    $+64, AX
 	DECQ    CX
+	JNZ     loop
+	VZEROUPPER
+	RET
+
+// func placeAVX2(dst *float32, x *float32, offset *float32, inverse *float32, low *float32, top *float32, blocks int)
+// Requires: AVX
+TEXT ·placeAVX2(SB), NOSPLIT, $0-56
+	MOVQ dst+0(FP), AX
+	MOVQ x+8(FP), CX
+	MOVQ offset+16(FP), DX
+	MOVQ inverse+24(FP), BX
+	MOVQ low+32(FP), SI
+	MOVQ top+40(FP), DI
+	MOVQ blocks+48(FP), R8
+
+loop:
+	VXORPS  Y0, Y0, Y0
+	VXORPS  Y1, Y1, Y1
+	VMOVUPS (CX), Y2
+	VMOVUPS 32(CX), Y3
+	VMOVUPS (DX), Y4
+	VMOVUPS 32(DX), Y5
+	VSUBPS  Y4, Y2, Y2
+	VSUBPS  Y5, Y3, Y3
+	VMOVUPS (BX), Y4
+	VMOVUPS 32(BX), Y5
+	VMULPS  Y4, Y2, Y2
+	VMULPS  Y5, Y3, Y3
+	VMOVUPS (SI), Y4
+	VMOVUPS 32(SI), Y5
+	VMAXPS  Y2, Y4, Y2
+	VMAXPS  Y3, Y5, Y3
+	VSUBPS  Y2, Y0, Y2
+	VSUBPS  Y3, Y1, Y3
+	VMOVUPS (DI), Y4
+	VMOVUPS 32(DI), Y5
+	VSUBPS  Y4, Y0, Y4
+	VSUBPS  Y5, Y1, Y5
+	VMAXPS  Y2, Y4, Y2
+	VMAXPS  Y3, Y5, Y3
+	VSUBPS  Y2, Y0, Y0
+	VSUBPS  Y3, Y1, Y1
+	VMOVUPS Y0, (AX)
+	VMOVUPS Y1, 32(AX)
+	ADDQ    $+64, AX
+	ADDQ    $+64, CX
+	ADDQ    $+64, DX
+	ADDQ    $+64, BX
+	ADDQ    $+64, SI
+	ADDQ    $+64, DI
+	DECQ    R8
 	JNZ     loop
 	VZEROUPPER
 	RET

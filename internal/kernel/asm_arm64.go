@@ -143,6 +143,13 @@ func scaleNEON(x *float32, s float32, blocks int)
 //go:noescape
 func roundToNEON(x *float32, step float32, blocks int)
 
+// placeNEON computes, for 16·blocks elements, blocks >= 1,
+//
+//	dst[i] = min(max((x[i]-offset[i])*inverse[i], low[i]), top[i])
+//
+//go:noescape
+func placeNEON(dst, x, offset, inverse, low, top *float32, blocks int)
+
 // scaleMulNEON computes, for 16·blocks elements, blocks >= 1,
 //
 //	dst[i] = weight[i] * float32(x[i]*r)
@@ -420,6 +427,15 @@ func (v variant) roundTo(x *float32, step float32, blocks int) {
 		roundToNEON(x, step, blocks)
 	default:
 		roundToGo(x, step, blocks)
+	}
+}
+
+func (v variant) place(dst, x, offset, inverse, low, top *float32, blocks int) {
+	switch {
+	case v >= neon:
+		placeNEON(dst, x, offset, inverse, low, top, blocks)
+	default:
+		placeGo(dst, x, offset, inverse, low, top, blocks)
 	}
 }
 

@@ -975,6 +975,91 @@ loop:
 	BNE loop
 	RET
 
+// func placeNEON(dst, x, offset, inverse, low, top *float32, blocks int)
+TEXT ·placeNEON(SB), NOSPLIT, $0-56
+	MOVD dst+0(FP), R0
+	MOVD x+8(FP), R1
+	MOVD offset+16(FP), R2
+	MOVD inverse+24(FP), R3
+	MOVD low+32(FP), R4
+	MOVD top+40(FP), R5
+	MOVD blocks+48(FP), R6
+
+loop:
+	WORD $0x6e201c00 // eor v0, v0, v0
+	FMOVQ 0(R1), F1
+	FMOVQ 0(R2), F2
+	WORD $0x4ea2d423 // fsub v3, v1, v2
+	FMOVQ 0(R3), F4
+	WORD $0x6e24dc65 // fmul v5, v3, v4
+	FMOVQ 0(R4), F6
+	WORD $0x6ea5e4c7 // fcmgt v7, v6, v5
+	WORD $0x6ea71cc5 // bit v5, v6, v7
+	WORD $0x4ea5d408 // fsub v8, v0, v5
+	FMOVQ 0(R5), F9
+	WORD $0x4ea9d40a // fsub v10, v0, v9
+	WORD $0x6ea8e54b // fcmgt v11, v10, v8
+	WORD $0x6eab1d48 // bit v8, v10, v11
+	WORD $0x4ea8d40c // fsub v12, v0, v8
+	FMOVQ F12, 0(R0)
+	WORD $0x6e2d1dad // eor v13, v13, v13
+	FMOVQ 16(R1), F14
+	FMOVQ 16(R2), F15
+	WORD $0x4eafd5d0 // fsub v16, v14, v15
+	FMOVQ 16(R3), F17
+	WORD $0x6e31de12 // fmul v18, v16, v17
+	FMOVQ 16(R4), F19
+	WORD $0x6eb2e674 // fcmgt v20, v19, v18
+	WORD $0x6eb41e72 // bit v18, v19, v20
+	WORD $0x4eb2d5b5 // fsub v21, v13, v18
+	FMOVQ 16(R5), F22
+	WORD $0x4eb6d5b7 // fsub v23, v13, v22
+	WORD $0x6eb5e6f8 // fcmgt v24, v23, v21
+	WORD $0x6eb81ef5 // bit v21, v23, v24
+	WORD $0x4eb5d5b9 // fsub v25, v13, v21
+	FMOVQ F25, 16(R0)
+	WORD $0x6e3a1f5a // eor v26, v26, v26
+	FMOVQ 32(R1), F27
+	FMOVQ 32(R2), F28
+	WORD $0x4ebcd77d // fsub v29, v27, v28
+	FMOVQ 32(R3), F30
+	WORD $0x6e3edfbf // fmul v31, v29, v30
+	FMOVQ 32(R4), F1
+	WORD $0x6ebfe422 // fcmgt v2, v1, v31
+	WORD $0x6ea21c3f // bit v31, v1, v2
+	WORD $0x4ebfd743 // fsub v3, v26, v31
+	FMOVQ 32(R5), F4
+	WORD $0x4ea4d746 // fsub v6, v26, v4
+	WORD $0x6ea3e4c7 // fcmgt v7, v6, v3
+	WORD $0x6ea71cc3 // bit v3, v6, v7
+	WORD $0x4ea3d745 // fsub v5, v26, v3
+	FMOVQ F5, 32(R0)
+	WORD $0x6e291d29 // eor v9, v9, v9
+	FMOVQ 48(R1), F10
+	FMOVQ 48(R2), F11
+	WORD $0x4eabd540 // fsub v0, v10, v11
+	FMOVQ 48(R3), F8
+	WORD $0x6e28dc0c // fmul v12, v0, v8
+	FMOVQ 48(R4), F14
+	WORD $0x6eace5cf // fcmgt v15, v14, v12
+	WORD $0x6eaf1dcc // bit v12, v14, v15
+	WORD $0x4eacd530 // fsub v16, v9, v12
+	FMOVQ 48(R5), F17
+	WORD $0x4eb1d533 // fsub v19, v9, v17
+	WORD $0x6eb0e674 // fcmgt v20, v19, v16
+	WORD $0x6eb41e70 // bit v16, v19, v20
+	WORD $0x4eb0d532 // fsub v18, v9, v16
+	FMOVQ F18, 48(R0)
+	ADD $64, R0
+	ADD $64, R1
+	ADD $64, R2
+	ADD $64, R3
+	ADD $64, R4
+	ADD $64, R5
+	SUBS $1, R6
+	BNE loop
+	RET
+
 // func scaleMulNEON(dst, x, weight *float32, r float32, blocks int)
 TEXT ·scaleMulNEON(SB), NOSPLIT, $0-40
 	MOVD dst+0(FP), R0

@@ -45,6 +45,10 @@ func (v variant) roundTo(x *float32, step float32, blocks int) {
 	roundToGo(x, step, blocks)
 }
 
+func (v variant) place(dst, x, offset, inverse, low, top *float32, blocks int) {
+	placeGo(dst, x, offset, inverse, low, top, blocks)
+}
+
 func (v variant) scaleMul(dst, x, weight *float32, r float32, blocks int) {
 	scaleMulGo(dst, x, weight, r, blocks)
 }

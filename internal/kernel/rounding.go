@@ -42,3 +42,20 @@ func roundEach(x []float32, step float32) {
 		x[i] = step * ((v/step + shift) - shift)
 	}
 }
+
+// Place sets dst to (x-offset)·inverse, limited to the range from low to top, for one column of a
+// panel. A result of zero is positive, and NaN stays NaN. dst may be x.
+func Place(dst, x, offset, inverse, low, top *[PanelWidth]float32) {
+	current().place(&dst[0], &x[0], &offset[0], &inverse[0], &low[0], &top[0], PanelWidth/lanes)
+}
+
+func placeGo(dst, x, offset, inverse, low, top *float32, blocks int) {
+	all := func(first *float32) []float32 { return unsafe.Slice(first, blocks*lanes) }
+	for i, v := range all(x) {
+		t := min(max((v-all(offset)[i])*all(inverse)[i], all(low)[i]), all(top)[i])
+		if t == 0 {
+			t = 0 // This drops the sign, as the assembly does.
+		}
+		all(dst)[i] = t
+	}
+}

@@ -48,3 +48,16 @@ func TestRoundTo(t *testing.T) {
 		}
 	})
 }
+
+func TestPlace(t *testing.T) {
+	eachVariant(t, func(t *testing.T) {
+		var x, offset, inverse, low, top [PanelWidth]float32
+		for i := range x {
+			offset[i], inverse[i], low[i], top[i] = 1, -2, -4, 3
+		}
+		copy(x[14:], []float32{-9, 0.25, 1, 9, float32(math.NaN())})
+		Place(&x, &x, &offset, &inverse, &low, &top)
+		kerneltest.RequireSame(t, "Place", x[13:18], []float32{2, 3, 1.5, 0, -4})
+		require.True(t, math.IsNaN(float64(x[18])))
+	})
+}

@@ -89,6 +89,21 @@ func elementwise[P, V any](g blockwise[P, V], i isa) {
 	})
 	g.end()
 
+	g.function(i, "place", "dst, x, offset, inverse, low, top *float32, blocks int", `computes, for 16·blocks elements, blocks >= 1,
+
+	dst[i] = min(max((x[i]-offset[i])*inverse[i], low[i]), top[i])`)
+	dst, x = g.argument("dst"), g.argument("x")
+	offset, inverse, low, top := g.argument("offset"), g.argument("inverse"), g.argument("low"), g.argument("top")
+	g.loop([]P{dst, x, offset, inverse, low, top}, func() {
+		zero := g.zeros()
+		t := g.mul(g.sub(g.load(x), g.load(offset)), g.load(inverse))
+		g.maxTo(t, g.load(low))
+		negated := g.sub(zero, t)
+		g.maxTo(negated, g.sub(zero, g.load(top)))
+		g.store(g.sub(zero, negated), dst)
+	})
+	g.end()
+
 	g.function(i, "scaleMul", "dst, x, weight *float32, r float32, blocks int", `computes, for 16·blocks elements, blocks >= 1,
 
 	dst[i] = weight[i] * float32(x[i]*r)`)
