@@ -58,8 +58,13 @@ func (s *Slot) MaxTexts(n int) int { return max(1, int(s.teachers.limit/s.TextBy
 // of that. It computes the parts that are not in the pool's cache and adds them to it, and calls
 // progress from time to time while it computes.
 func (s *Slot) Teacher(ctx context.Context, windows [][]int32, progress func()) (Teacher, error) {
+	return s.CountedTeacher(ctx, windows, func(int) { progress() })
+}
+
+// CountedTeacher is like [Slot.Teacher], but tells progress how many windows it has computed.
+func (s *Slot) CountedTeacher(ctx context.Context, windows [][]int32, progress func(done int)) (Teacher, error) {
 	if s.teacher != nil {
-		return s.teacher.Teacher(ctx, windows, progress)
+		return s.teacher.CountedTeacher(ctx, windows, progress)
 	}
 	t, digest := s.teachers, s.Digest()
 	keys := make([]teacherKey, len(windows))
@@ -87,7 +92,7 @@ func (s *Slot) Teacher(ctx context.Context, windows [][]int32, progress func()) 
 		}
 	}
 	elapsed := machine.Stopwatch()
-	computed, err := s.Teach(ctx, missing, nil, func(int) { progress() })
+	computed, err := s.Teach(ctx, missing, nil, progress)
 	if err != nil {
 		return nil, err
 	}

@@ -75,6 +75,20 @@ func TestOriginalIsComputedOnce(t *testing.T) {
 	})
 }
 
+// The time left is extrapolated from the progress, so every computed window must advance it.
+func TestProgressCountsTheOriginal(t *testing.T) {
+	inEachRuntime(t, func(t *testing.T, h *host.Host, in FilesInput) {
+		in.Models, in.Tasks = []string{scaledFile(t, 2), scaledFile(t, 3)}, nil
+		var done []int64
+		_, _, err := Files(t.Context(), h, in, func(p payload.Progress) {
+			require.EqualValues(t, 9, p.Total)
+			done = append(done, p.Done)
+		})
+		require.NoError(t, err)
+		require.Equal(t, []int64{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, done)
+	})
+}
+
 func TestOverflowLeavesOtherFilesAlone(t *testing.T) {
 	inEachRuntime(t, func(t *testing.T, h *host.Host, in FilesInput) {
 		in.Models = []string{scaledFile(t, math.MaxFloat32/2), scaledFile(t, 2)}

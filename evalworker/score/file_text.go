@@ -131,10 +131,14 @@ func (c *comparison) scoreVariants(ctx context.Context, files []*File, windows c
 	if err != nil {
 		return err
 	}
-	progress := payload.Progress{Total: int64(len(files) * windows.Len()), Unit: "windows"}
+	progress := payload.Progress{Total: int64((1 + len(files)) * windows.Len()), Unit: "windows"}
+	c.report(progress)
 	for _, part := range parts {
+		reportOriginal := c.reportFrom(progress).Noted(originalNote)
+		progress.Done += int64(part.Len())
 		for _, f := range files {
-			if err := c.scorePart(ctx, f, part, c.reportFrom(progress).Noted(f.name())); err != nil {
+			reportFile := c.reportFrom(progress).Noted(f.name())
+			if err := c.scorePart(ctx, f, part, reportOriginal, reportFile); err != nil {
 				return err
 			}
 			progress.Done += int64(part.Len())
@@ -168,8 +172,9 @@ func (c *comparison) cacheableParts(ctx context.Context, windows corpus.Windows)
 	return parts, nil
 }
 
-// scorePart adds a file's scores on some windows to its result.
-func (c *comparison) scorePart(ctx context.Context, f *File, part corpus.Windows, report payload.Reporter) error {
+// scorePart adds a file's scores on some windows to its result. It first computes the original on
+// those windows, unless that was done for another file.
+func (c *comparison) scorePart(ctx context.Context, f *File, part corpus.Windows, reportOriginal, report payload.Reporter) error {
 	if f.Err != nil {
 		return nil
 	}
@@ -188,7 +193,8 @@ func (c *comparison) scorePart(ctx context.Context, f *File, part corpus.Windows
 		return f.record(err)
 	}
 	// The original goes first, so that its errors are not blamed on the file.
-	if _, err := s.Teacher(ctx, part.Tokens, func() { report(payload.Progress{Note: originalNote}) }); err != nil {
+	computed := func(done int) { reportOriginal(payload.Progress{Done: int64(done)}) }
+	if _, err := s.CountedTeacher(ctx, part.Tokens, computed); err != nil {
 		return fmt.Errorf("%s: %w", c.Teacher, err)
 	}
 	f.Evaluator = s.Computes()
