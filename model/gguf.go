@@ -107,6 +107,9 @@ func ggufConfig(g *gguf.File, tensors map[string]Tensor) (Config, error) {
 	case err != nil:
 		return Config{}, err
 	case arch == "":
+		if kind, _ := g.String("general.type", ""); kind == "imatrix" {
+			return Config{}, fault.Job("it is an importance matrix, not a model")
+		}
 		return Config{}, fault.Malformed("there is no general.architecture")
 	case p.of == nil:
 		return Config{}, fault.Unsupported("architecture %q (want %s, or one of %s)", arch, GGUFDeci, strings.Join(Families(), ", "))

@@ -83,8 +83,11 @@ func drawFileLegend(c draw.Canvas, names []string, caption string) draw.Canvas {
 
 // figure returns the panel's plot. A file's place among the names decides its mark.
 func (p Panel) figure(names []string) *figure {
-	f := newFigure(p.Title, "file size, MB", p.Unit)
 	logarithmic := p.Logarithmic && !slices.ContainsFunc(p.Marks, func(m Mark) bool { return m.Value < 1e-7 })
+	if logarithmic {
+		p.Unit += ", log scale"
+	}
+	f := newFigure(p.Title, "file size, MB", p.Unit)
 	for _, m := range p.Marks {
 		if logarithmic {
 			m.Low = below(m.Value, m.Value-m.Low)

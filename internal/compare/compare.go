@@ -84,6 +84,8 @@ type TaskChange struct {
 type Estimate struct {
 	Value     float64 `json:"value"`
 	*Interval         // nil for a single sample
+
+	samples int
 }
 
 // Interval is a 95% confidence interval from Student's t distribution.
@@ -95,11 +97,11 @@ type Interval struct {
 
 func estimate(m objective.Mean, samples int) Estimate {
 	if samples < 2 {
-		return Estimate{Value: m.Value}
+		return Estimate{Value: m.Value, samples: samples}
 	}
 	t := distuv.StudentsT{Sigma: 1, Nu: float64(samples - 1)}.Quantile(0.975)
 	half := float64(t * m.Error)
-	return Estimate{m.Value, &Interval{m.Error, m.Value - half, m.Value + half}}
+	return Estimate{m.Value, &Interval{m.Error, m.Value - half, m.Value + half}, samples}
 }
 
 // upTo limits the interval of a quantity that ranges from 0 to high.
@@ -191,7 +193,13 @@ func describe(s, original Scored, tasks []Task) File {
 func change(questions task.Task, answers, reference []int) Change {
 	flips := questions.Flips(reference, answers)
 	same := score.Grade(questions, answers, reference).Agreement.Value
-	return Change{estimate(flips.Change, len(questions)), 1 - same, flips.Gained, flips.Lost}
+	d := estimate(flips.Change, len(questions))
+	if d.Interval != nil && flips.Gained+flips.Lost == 0 {
+		// The standard error is 0. Use the exact binomial bound on an event that was never seen.
+		d.High = 1 - math.Pow(0.05, 1/float64(len(questions)))
+		d.Low = -d.High
+	}
+	return Change{d, 1 - same, flips.Gained, flips.Lost}
 }
 
 func pair(a, b Scored, tasks []Task) Pair {

@@ -54,12 +54,36 @@ func TestVerdicts(t *testing.T) {
 	}{
 		{scored("b", 100, 20, 3, 6), "a is better", "a is better"},
 		{scored("b", 100, 0, 1, 4), "b is better", "b is better"},
-		{scored("b", 100, 11, 1, 7), "within the noise", "within the noise"},
-		{scored("b", 100, 15, 2, 5), "within the noise", tooFew},
+		{scored("b", 100, 11, 1, 7), tooFew, "within the noise"},
+		{scored("b", 100, 15, 2, 5), tooFew, tooFew},
 	} {
 		rows := compared(scored("a", 100, 10, 2, 5), test.b).Page().Tables[2].Rows
 		require.Equal(t, []string{test.kl, test.accuracy}, []string{rows[0][3], rows[1][3]})
 	}
+}
+
+func TestNotesOnKLDivergence(t *testing.T) {
+	for _, test := range []struct {
+		a, b    []float64
+		verdict string
+		notes   []string
+	}{
+		{[]float64{1, 3}, []float64{4, 6}, "a is better", []string{"b has 2.50 times the KL divergence of a."}},
+		{[]float64{4, 6}, []float64{1, 3}, "b is better", []string{"a has 2.50 times the KL divergence of b."}},
+		{[]float64{0, 0}, []float64{1, 1}, "a is better", nil},
+		{[]float64{1, 1}, []float64{4, 6}, tooFew, []string{"Use at least 8 windows of text (--max-seqs) to compare KL divergences."}},
+		{slices.Repeat([]float64{1, 2}, 4), slices.Repeat([]float64{2, 1}, 4), "within the noise", nil},
+	} {
+		table := compared(scored("a", 100, 0, test.a...), scored("b", 100, 0, test.b...)).Page().Tables[2]
+		require.Equal(t, test.verdict, table.Rows[0][3])
+		require.Equal(t, test.notes, table.Notes)
+	}
+}
+
+// By the rule of three, 100 equal answers leave room for a difference of about 3 points.
+func TestEqualAnswersDoNotProveEqualAccuracy(t *testing.T) {
+	d := compared(scored("a", 100, 0, 1)).Files[0].Tasks[0].Difference
+	require.InDeltaSlice(t, []float64{-0.03, 0.03}, []float64{d.Low, d.High}, 0.001)
 }
 
 func TestTablesPairFilesOfNearestSize(t *testing.T) {

@@ -75,6 +75,9 @@ func (r Result) notes() (notes []string) {
 			add("Runtime: %s for the text, and %s for the tasks.", r.Runtime, r.TaskRuntime)
 		}
 	}
+	if len(r.Original.Tasks) > 0 {
+		add("Each task's column gives the share of correct answers.")
+	}
 	if slices.ContainsFunc(r.Files, func(f File) bool { return f.RoundedInputs }) {
 		add("The engine quantized the activations of GGUF files as llama.cpp does on a CPU.")
 	}
@@ -133,12 +136,30 @@ func (r Result) pairTable(p Pair) report.Table {
 	aWins, bWins := p.A+" is better", p.B+" is better"
 	if kl := p.KL; kl != nil {
 		value := fmt.Sprintf("%+.5f", kl.Value)
-		t.Rows = append(t.Rows, []string{"KL divergence", value, kl.intervalText(1, 5), kl.verdict(aWins, bWins)})
+		t.Rows = append(t.Rows, []string{"KL divergence", value, kl.intervalText(1, 5), kl.verdict(leastWindows, aWins, bWins)})
+		t.Notes = klNotes(p, b.KL.Value)
 	}
 	for _, c := range p.Tasks {
 		t.Rows = append(t.Rows, append([]string{c.Task}, c.cells(bWins, aWins)...))
 	}
 	return t
+}
+
+// klNotes gives the ratio of a pair's KL divergences if they clearly differ, and otherwise says
+// whether more text is needed. ofB is the KL divergence of p.B.
+func klNotes(p Pair, ofB float64) []string {
+	ofA := ofB + p.KL.Value
+	switch {
+	case p.KL.excludesZero() && min(ofA, ofB) > 1e-7:
+		worse, better := p.A, p.B
+		if ofA < ofB {
+			worse, better = better, worse
+		}
+		return []string{fmt.Sprintf("%s has %.2f times the KL divergence of %s.", worse, max(ofA/ofB, ofB/ofA), better)}
+	case !p.KL.excludesZero() && p.KL.samples < leastWindows:
+		return []string{fmt.Sprintf("Use at least %d windows of text (--max-seqs) to compare KL divergences.", leastWindows)}
+	}
+	return nil
 }
 
 func relativeSize(a, b int64) string {
@@ -161,7 +182,7 @@ func (c Change) cells(ifLower, ifHigher string) []string {
 		ifLower, ifHigher = tooFew, tooFew
 	}
 	d := c.Difference
-	return []string{fmt.Sprintf("%+.1f points", 100*d.Value), d.intervalText(100, 1), d.verdict(ifLower, ifHigher)}
+	return []string{fmt.Sprintf("%+.1f points", 100*d.Value), d.intervalText(100, 1), d.verdict(leastQuestions, ifLower, ifHigher)}
 }
 
 func (e Estimate) intervalText(scale float64, decimals int) string {
@@ -173,10 +194,19 @@ func (e Estimate) intervalText(scale float64, decimals int) string {
 
 const tooFew = "too little data to tell"
 
+// With fewer samples than these, even large differences often have an interval that includes 0.
+// Readers would take "within the noise" to mean that the files are equally good.
+const (
+	leastWindows   = 8
+	leastQuestions = 100
+)
+
+func (e Estimate) excludesZero() bool { return e.Interval != nil && (e.High < 0 || e.Low > 0) }
+
 // verdict says whether the interval of a difference excludes 0.
-func (e Estimate) verdict(ifLower, ifHigher string) string {
+func (e Estimate) verdict(leastSamples int, ifLower, ifHigher string) string {
 	switch {
-	case e.Interval == nil:
+	case !e.excludesZero() && e.samples < leastSamples:
 		return tooFew
 	case e.High < 0:
 		return ifLower

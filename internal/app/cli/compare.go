@@ -24,6 +24,9 @@ import (
 
 const tasksUsage = "`file` of multiple-choice questions, or " + questions.Builtin + " for 120 easy questions; may be repeated to compare files"
 
+// comparisonPage is the default name of the HTML page that compares files without a run.
+const comparisonPage = "comparison.html"
+
 // Defaults for the evaluation text.
 const (
 	defaultSeqLen  = 512
@@ -111,10 +114,16 @@ func (s *session) compareFiles(ctx context.Context, c comparing, refs []string) 
 		if slices.ContainsFunc(refs[:i], func(other string) bool { return sameFile(ref, other) }) {
 			return r, nil, fault.Usage("%s is given twice; name each file once", ref)
 		}
+		if strings.EqualFold(filepath.Ext(ref), ".jsonl") {
+			return r, nil, fault.Usage("%s is not a model; repeat --task before each file of questions", ref)
+		}
 	}
 	tasks, err := s.readTasks(c.tasks)
 	if err != nil {
 		return r, nil, err
+	}
+	if c.lacksText() {
+		s.Say("note    the default text resembles paretopress's calibration data and can favor its files; use --text for your own")
 	}
 	c.setDefaultText()
 	c.Continuous = jobs.IsGeneralText(c.Text)
@@ -152,6 +161,9 @@ func (s *session) scoreFiles(ctx context.Context, in score.FilesInput) (*score.F
 	})
 	if err == nil {
 		bars.Finish(label, "")
+	} else if ctx.Err() != nil && label == "tasks" {
+		bars.Close()
+		s.Say("note    the answers so far are saved; run the same command to continue")
 	}
 	return original, files, err
 }
@@ -159,6 +171,10 @@ func (s *session) scoreFiles(ctx context.Context, in score.FilesInput) (*score.F
 // compareAndWrite compares files without a run. It prints the result even if an output file cannot
 // be written.
 func (s *session) compareAndWrite(ctx context.Context, c comparing, refs []string, to reportFiles) error {
+	if _, err := report.FormatOf(to.html); err == nil {
+		return fault.BadSetting("out", "this flag writes an HTML page; use --plot for a picture")
+	}
+	to.html = fileIn(to.html, comparisonPage)
 	var page report.Files
 	outputs := to.outputs(reportWriters{
 		page: func(w io.Writer) error { return page.WriteHTML(w) },

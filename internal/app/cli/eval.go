@@ -25,7 +25,7 @@ import (
 
 func (s *session) evalCommand() *cobra.Command {
 	var c comparing
-	var plot string
+	var to reportFiles
 	var stdin bool
 	in := &c.Input
 	cmd := &cobra.Command{
@@ -52,12 +52,13 @@ optionally context. The formats of ARC, HellaSwag, MMLU, MMLU-Pro, TruthfulQA, B
 datasets also work.`,
 		Example: `  paretopress eval model.gguf --text corpus.txt
   paretopress eval ours.gguf theirs.gguf --teacher original.gguf --task arc_easy.jsonl --plot compare.svg`,
-		Args: cobra.ArbitraryArgs,
+		SuggestFor: []string{"compare"},
+		Args:       cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c.fixedSeqLen, c.tasks = cmd.Flags().Changed("seq-len"), slices.Compact(c.tasks)
 			several := len(args) > 2 || len(args) == 2 && (isModelFile(args[1]) || c.Teacher != "" && !s.isRun(args[0]))
-			if several || len(c.tasks) > 1 || plot != "" {
-				return s.evalFiles(cmd, args, c, plot)
+			if several || len(c.tasks) > 1 || to != (reportFiles{}) {
+				return s.evalFiles(cmd, args, c, to)
 			}
 			return s.evalOne(cmd, args, c, stdin)
 		},
@@ -71,7 +72,8 @@ datasets also work.`,
 		"JSON or a table (default: with --teacher, 16 held-out windows of the built-in general text; "+
 		"otherwise the text of the built-in model, or none with --task)")
 	f.StringArrayVar(&c.tasks, "task", nil, tasksUsage)
-	f.StringVar(&plot, "plot", "", "plot the comparison with --teacher in this .svg, .pdf or .png `file`")
+	f.StringVar(&to.html, "out", "", "write the comparison with --teacher to this HTML `file`")
+	f.StringVar(&to.plot, "plot", "", "plot the comparison with --teacher in this .svg, .pdf or .png `file`")
 	f.StringVar(&in.Config, "config", "", "configuration `file` with one \"module: level\" line for each module to "+
 		"compress (default: leave the model unchanged)")
 	f.StringVar(&in.Bank, "bank", "", "`bank` that holds the calibrated or imported levels of --config, given as a "+
@@ -104,7 +106,7 @@ func (s *session) isRun(name string) bool {
 }
 
 // evalFiles compares the models that the arguments name with their original.
-func (s *session) evalFiles(cmd *cobra.Command, args []string, c comparing, plot string) error {
+func (s *session) evalFiles(cmd *cobra.Command, args []string, c comparing, to reportFiles) error {
 	if i := slices.IndexFunc(args, s.isRun); i >= 0 {
 		return fault.Usage("eval takes a run with at most one point and one task; "+
 			"to compare or plot its files, use: paretopress report %s [FILE…] [--task FILE]", args[i])
@@ -118,13 +120,13 @@ func (s *session) evalFiles(cmd *cobra.Command, args []string, c comparing, plot
 		return fault.Usage("a comparison takes stored models, without --config, --bank, --delta or --stdin; " +
 			"use paretopress export to write such a model first")
 	case c.Teacher == "" || len(args) == 0:
-		return fault.Usage("several models, several tasks and --plot need files and their original: " +
+		return fault.Usage("to compare files, name their original with --teacher: " +
 			"paretopress eval FILE… --teacher ORIGINAL")
 	}
-	if err := checkFigure("plot", plot); err != nil {
+	if err := checkFigure("plot", to.plot); err != nil {
 		return err
 	}
-	return s.compareAndWrite(cmd.Context(), c, args, reportFiles{plot: plot})
+	return s.compareAndWrite(cmd.Context(), c, args, to)
 }
 
 // evalOne scores one model or one point of a run.

@@ -72,7 +72,7 @@ var flagGroups = map[string][]flagGroup{
 	"eval": {
 		{"Model", "model teacher config bank delta stdin"},
 		{"Evaluation data", "text task part seq-len max-seqs"},
-		{"Output", "plot"},
+		{"Output", "plot out"},
 		{"KV cache and activations", "cache-keys cache-values exact-inputs"},
 		computeGroup, serverGroup, helpGroup,
 	},

@@ -105,8 +105,8 @@ their original with --teacher.`,
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&to.html, "out", "", "HTML `file` to write (default: report.html in the run directory, if you give "+
-		"one run and request no other output)")
+	f.StringVar(&to.html, "out", "", "HTML `file` to write (default, if you request no other output: report.html in the "+
+		"directory of a single run, or comparison.html without a run)")
 	f.StringVar(&to.plot, "plot", "", "plot size against KL divergence in this .svg, .pdf or .png `file`")
 	f.StringVar(&to.layers, "map", "", "draw a map of how each matrix of each layer is compressed in this .svg, .pdf or .png `file`")
 	f.StringVar(&point, "point", "", "model to show in the map and when the page opens: an ID from paretopress "+

@@ -30,7 +30,7 @@ func (s *session) reportWithoutRun(ctx context.Context, refs []string, to report
 		return fault.Usage("--map, --csv and --point need a run; use --json for the numbers of a comparison")
 	}
 	if to == (reportFiles{}) {
-		to.html = "comparison.html"
+		to.html = comparisonPage
 	}
 	c.SeqLen, c.Part, c.Numerics = defaultSeqLen, jobs.PartAll, jobs.NumericsExact
 	return s.compareAndWrite(ctx, c, refs, to)
