@@ -45,16 +45,11 @@ func Forecast(ctx context.Context, job Job, o Options) (_ Estimate, err error) {
 		return Estimate{}, err
 	}
 	f, err := rs.Estimate(ctx, &p)
+	f.Forecast = f.WithFiles()
 	e := Estimate{
 		ID: p.ID, Folder: p.Folder, InitialFile: f.Text + f.Levels, Measured: f.Measured,
 		DownloadBytes: f.Download, DiskBytes: f.Disk, MaxDiskBytes: f.DiskMost, MemoryBytes: f.Shapes.Memory,
-	}
-	if f.Model != nil { // Before a download, the forecast includes the files.
-		e.DiskBytes += f.Sizes.Files
-		e.MaxDiskBytes += f.Sizes.Files
-	}
-	if !job.Quick {
-		e.Search, e.Refine, e.Evaluate = f.Search, f.Refine, f.HeldOut
+		Search: f.Search, Refine: f.Refine, Evaluate: f.HeldOut,
 	}
 	return e, cmp.Or(err, f.Unfit)
 }

@@ -29,11 +29,25 @@ func workOf(r *rundir.Run, c model.Config) payload.Work {
 	w.Blocks = results.BuiltTokens * (2*active + (stored-active)/8) / scored
 	w.Head = results.BuiltTokens * max(0, r.Space.Params()-stored) / scored
 	if p.OnDemand() && p.Imatrix == "" && job.Memory == "" { // Other runs have other steps before their file.
-		w.Calibration = w.Window*int64(len(p.Calibration)) + results.BuiltTokens/2
+		// Factoring dominates for large matrices. For small ones, the samples outweigh a whole model.
+		samples := max(results.BuiltTokens/2, results.BuiltTokens*sampledParameters(r.Space, c)/scored)
+		w.Calibration = w.Window*int64(len(p.Calibration)) + samples
 		w.Costs = 3 * price.SampleWindows * w.Window // forward and backward
 	}
 	w.Finalists = results.TokenBudget(job, r.Space, len(p.Calibration), 0)
 	return w
+}
+
+// sampledParameters estimates how many parameters are quantized to find the KL costs of all levels.
+func sampledParameters(s *search.Space, c model.Config) (n int64) {
+	levels := 0
+	for _, u := range s.Units {
+		levels = max(levels, len(u.Levels))
+	}
+	for _, m := range c.BranchModules() {
+		n += int64(levels * min(m.Rows, price.SampleRows) * m.Cols)
+	}
+	return n
 }
 
 // workOfGroups returns the work of each group of finalists. A level counts for the first group that

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/paretopress/paretopress/internal/hub/hubtest"
 )
 
@@ -26,7 +28,7 @@ func TestDryRunAhead(t *testing.T) {
 	cost := o["cost"].(map[string]any)
 	if o["job"].(map[string]any)["model"] != "hf:o/small@"+commit || o["download_bytes"].(float64) < 1e6 || o["memory_bytes"].(float64) < 1e6 ||
 		cost["bank_bytes"].(float64) < 1e6 || cost["seconds"].(map[string]any)["levels"].(float64) <= 0 ||
-		cost["seconds"].(map[string]any)["held_out"] != nil {
+		cost["seconds"].(map[string]any)["held_out"] != nil || cost["levels"] != nil {
 		t.Errorf("says %v", o)
 	}
 	if r := call(t, env, args...); r.code != 0 || !strings.Contains(r.out, "\n# ahead   7.") || !strings.Contains(r.out, " to download; then expect the initial file after about ") {
@@ -44,6 +46,15 @@ func TestDryRunAhead(t *testing.T) {
 	if measured := object(t, env, args...); measured["run"] != o["run"] || measured["download_bytes"] != nil {
 		t.Errorf("with the weights here it is %v, before %v", measured["run"], o["run"])
 	}
+}
+
+func TestDryRunOfQuickRun(t *testing.T) {
+	o := object(t, dataEnv(t), "run", "--dry-run", "--quick", "--size", "2MB", "--seq-len", "32")
+	seconds := o["cost"].(map[string]any)["seconds"].(map[string]any)
+	require.Positive(t, seconds["levels"])
+	require.Subset(t, seconds, map[string]any{"search": 0.0, "refine": 0.0, "held_out": 0.0})
+	require.Positive(t, o["memory_bytes"])
+	require.GreaterOrEqual(t, o["peak_memory_bytes"], o["memory_bytes"])
 }
 
 // TestRunUnfit checks that a run which cannot fit stops before the download.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/forecast"
+	"github.com/paretopress/paretopress/evalworker/refine"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/space"
@@ -57,11 +58,28 @@ func (rs *Resolver) Estimate(ctx context.Context, p *RunPlan) (e Estimate, err e
 	e.Measured = e.Shapes.Levels == 0 || c.Parameters() <= MeasuredParameters
 	if !e.Measured {
 		e.Forecast = e.Shapes.Forecast(p.Job, p.Searched.Space)
+		if e.Refine > 0 {
+			e.DiskMost += refine.DiskBytes(c, p.Job.RefineTokens()) + e.Sizes.Files
+		}
 	} else if e.Forecast, err = rs.Forecast(ctx, *p); err != nil {
 		return e, err
 	}
+	if p.Quick {
+		e.Search, e.Refine, e.HeldOut = 0, 0, 0
+	}
 	e.Unfit = cmp.Or(p.refusal(e.Sizes), CheckDisks(p.Job.Bank, e.Disk, p.Folder, e.Sizes.Files))
 	return e, nil
+}
+
+// WithFiles returns the forecast with the output files included in its disk space. A measured
+// forecast leaves them out, because they may be on another disk.
+func (e Estimate) WithFiles() forecast.Forecast {
+	f := e.Forecast
+	if e.Measured {
+		f.Disk += e.Sizes.Files
+		f.DiskMost += e.Sizes.Files
+	}
+	return f
 }
 
 // refusal returns why the run's sizes keep it from starting, or nil.

@@ -35,6 +35,12 @@ func (c *CacheMemory) Size() int64 {
 	return size
 }
 
+// Peak estimates the most memory in bytes that a run takes until its initial file, given what it
+// needs. Below its limit, Go lets the heap double between garbage collections.
+func (c *CacheMemory) Peak(needed int64) int64 {
+	return max(needed, min(2*needed, c.Most.bytes()))
+}
+
 // ParseCacheMemory reads --cache-memory as [CacheMemory.Bytes] has it.
 func ParseCacheMemory(text string) (int64, error) {
 	n, err := parseMemory(text)

@@ -26,8 +26,9 @@ type dryRunReport struct {
 	Folder   string   `json:"folder"`
 	Job      jobs.Run `json:"job"`
 	Cost     runCost  `json:"cost"`
-	Download int64    `json:"download_bytes,omitempty"` // of a model that is not here yet, like the next
+	Download int64    `json:"download_bytes,omitempty"` // of a model that is not here yet
 	Memory   int64    `json:"memory_bytes,omitempty"`
+	Peak     int64    `json:"peak_memory_bytes,omitempty"`
 	Notes    []string `json:"notes,omitempty"`
 	Unfit    string   `json:"unfit,omitempty"` // why the run would stop before any work or download
 	BesideJob
@@ -50,6 +51,7 @@ func (pr *Printer) printJob(k catalog.Kind, at catalog.Location, job any, remark
 // printAhead prints what a run will take on a model that is not downloaded yet.
 func (pr *Printer) printAhead(r dryRunReport, o forecast.Outlook) {
 	pr.Printf("# ahead   %s to download; then expect %s\n", ui.Megabytes(r.Download), resolve.OutlookText(o))
+	pr.printRAM(r)
 	if note := resolve.TextNote(o.Text); note != "" {
 		pr.Printf("# note    %s\n", note)
 	}
@@ -60,17 +62,26 @@ func (pr *Printer) printAhead(r dryRunReport, o forecast.Outlook) {
 		"the run measures its actual speed after the download\n")
 }
 
+// printRAM prints the memory of the process, if it can be estimated.
+func (pr *Printer) printRAM(r dryRunReport) {
+	if r.Memory > 0 {
+		pr.Printf("# RAM     about %s until the initial file, plus the memory-mapped model; --max-memory can reduce this to about %s\n",
+			ui.Megabytes(r.Peak), ui.Megabytes(r.Memory))
+	}
+}
+
 // newDryRunReport returns the report on a run, and prints the warnings about its inputs.
 func (pr *Printer) newDryRunReport(p resolve.RunPlan, e resolve.Estimate) (r dryRunReport, err error) {
 	r = dryRunReport{Run: p.ID, Folder: p.Folder, Job: p.Job.Unpruned(), Notes: e.Sizes.Remarks}
 	r.Cost = runCost{BankBytes: e.Disk, SearchTokens: p.Job.Budget, Seconds: timesOf(e, time.Duration.Seconds)}
 	r.Cost.Forecast = timesOf(e, time.Duration.Nanoseconds)
 	r.Cost.Forecast["disk"], r.Cost.Forecast["disk_most"] = e.Disk, e.DiskMost
+	r.Memory, r.Peak = e.Shapes.Memory, pr.Resolver.Cache.Peak(e.Shapes.Memory)
 	if e.Unfit != nil {
 		r.Unfit = e.Unfit.Error()
 	}
 	if u := pr.Resolver.Ahead; u != nil {
-		r.Download, r.Memory = e.Download, e.Shapes.Memory
+		r.Download = e.Download
 		r.Cost.Units, r.Cost.SearchMACs = len(u.Config.Matrices()), searchMACs(p.Job, u.Config)
 		return r, nil
 	}
@@ -78,8 +89,8 @@ func (pr *Printer) newDryRunReport(p resolve.RunPlan, e resolve.Estimate) (r dry
 		r.Notes = append(r.Notes, fmt.Sprintf("method  %v", p.Searched.Plan))
 	}
 	if !e.Measured {
-		r.Notes = append(r.Notes, "note    these estimates are based on the model's tensor shapes, and assume "+ui.Megabytes(e.Shapes.Memory)+
-			" of memory and nothing cached by earlier runs; the run measures its actual speed when it starts")
+		r.Notes = append(r.Notes, "note    these estimates are based on the model's tensor shapes, and assume that "+
+			"nothing is cached from earlier runs; the run measures its actual speed when it starts")
 	}
 	if note := resolve.TimeNote(p.Job.Time, e.Forecast); note != "" {
 		r.Notes = append(r.Notes, "note    "+note)
@@ -88,7 +99,8 @@ func (pr *Printer) newDryRunReport(p resolve.RunPlan, e resolve.Estimate) (r dry
 	pr.Resolver.SayTask(p.Job.Task)
 	pr.Resolver.SayImportance(p.Job, e.Model)
 	r.Cost.Units, r.Cost.SearchMACs = len(p.Searched.Units), searchMACs(p.Job, e.Model.Config())
-	r.Cost.Levels, err = bankLevels(p.Job, p.Searched.Space)
+	levels, err := bankLevels(p.Job, p.Searched.Space)
+	r.Cost.Levels = &levels
 	return r, err
 }
 
@@ -117,8 +129,9 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 	if r.Unfit != "" {
 		pr.Printf("# stops   %s\n", r.Unfit)
 	}
-	pr.Printf("# levels  %d ways to store the model's %d units (the parts that are compressed separately)\n", cost.Levels, cost.Units)
-	pr.Printf("# disk    %s\n", resolve.DiskText(e.Forecast))
+	pr.Printf("# levels  %d ways to store the model's %d units (the parts that are compressed separately)\n", *cost.Levels, cost.Units)
+	pr.Printf("# disk    %s\n", resolve.DiskText(e.WithFiles()))
+	pr.printRAM(r)
 	pr.sayRooms(p.Job, ck)
 	if p.Job.Budget < jobs.NoBudget { // otherwise --time ends it
 		pr.Printf("# search  %s tokens to evaluate candidates, about %.3g multiply-adds\n", ui.Count(cost.SearchTokens), cost.SearchMACs)
@@ -211,10 +224,10 @@ func (pr *Printer) DryRunTraining(ctx context.Context, p resolve.TrainingPlan) e
 // runCost is the estimated cost of a run.
 type runCost struct {
 	Units        int     `json:"units"`
-	Levels       int     `json:"levels"`        // of all units, as far as a bank must hold them
-	BankBytes    int64   `json:"bank_bytes"`    // that are stored for the first answer, by the forecast
-	SearchTokens int64   `json:"search_tokens"` // on which candidates are evaluated
-	SearchMACs   float64 `json:"search_macs"`   // multiply-adds for these tokens, with the dense head for the KL
+	Levels       *int    `json:"levels,omitzero"` // of all units, as far as a bank must hold them
+	BankBytes    int64   `json:"bank_bytes"`      // that are stored for the first answer, by the forecast
+	SearchTokens int64   `json:"search_tokens"`   // on which candidates are evaluated
+	SearchMACs   float64 `json:"search_macs"`     // multiply-adds for these tokens, with the dense head for the KL
 
 	Forecast map[string]int64   `json:"forecast"` // durations in nanoseconds, and disk space in bytes
 	Seconds  map[string]float64 `json:"seconds"`  // the same durations
