@@ -1,74 +1,58 @@
-// Command picture draws the sizes and KL divergences of compressed files: the picture in the
-// README. It reads what eval --json printed for each of them. Files with the name of a preset of
-// llama.cpp, such as Q4_K_M.json, are shown as that.
+// Command picture draws the README's plot of file size against KL divergence. It reads a comparison
+// that eval --json printed. A file named after a llama.cpp preset is labeled as that preset, and any
+// other file as one of paretopress's.
 //
-//	paretopress eval --model Q4_K_M.gguf --teacher gpt2.gguf --text last.txt --json > Q4_K_M.json
-//	go run ./bench/picture -title GPT-2 -out docs/front.svg *.json
+//	paretopress eval ours.gguf Q4_K_M.gguf --teacher bf16.gguf --text mix.txt --json > files.json
+//	go run ./bench/picture -title SmolLM3-3B < files.json > docs/front.svg
 package main
 
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"log"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/paretopress/paretopress/export"
+	"github.com/paretopress/paretopress/internal/compare"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/report"
 )
 
 func main() {
 	log.SetFlags(0)
-	out, title := flag.String("out", "", "SVG file to write"), flag.String("title", "", "name of the model")
+	title := flag.String("title", "", "name of the model")
 	flag.Parse()
-	if err := draw(*out, *title, flag.Args()); err != nil {
+	if err := draw(os.Stdout, *title, os.Stdin); err != nil {
 		log.Fatalf("picture: %v", err)
 	}
 }
 
-func draw(out, title string, names []string) error {
+func draw(svg io.Writer, title string, comparison io.Reader) error {
+	var result compare.Result
+	if err := json.NewDecoder(comparison).Decode(&result); err != nil {
+		return err
+	}
+	if len(result.Files) == 0 {
+		return errors.New("the input is not a comparison of several files")
+	}
 	run := report.Run{Model: title}
-	for _, name := range names {
-		m, err := read(name)
-		if err != nil {
-			return err
+	for _, f := range result.Files {
+		if f.KL == nil || f.KL.Interval == nil {
+			return fmt.Errorf("%s has no KL divergence with a standard error", f.Name)
+		}
+		m := report.Model{Bytes: f.Bytes}
+		m.KL = objective.Mean{Value: f.KL.Value, Error: f.KL.StdErr}
+		if preset := strings.TrimSuffix(f.Name, ".gguf"); export.IsPreset(preset) {
+			m.Kinds, m.Presets = []string{preset}, []string{preset}
 		}
 		run.Models = append(run.Models, m)
 	}
 	slices.SortFunc(run.Models, func(a, b report.Model) int { return cmp.Compare(a.Bytes, b.Bytes) })
-	f, err := os.Create(out)
-	if err != nil {
-		return err
-	}
-	err = report.WriteFront(f, "svg", []report.Run{run})
-	return cmp.Or(err, f.Close())
-}
-
-// read returns the model that a result of eval is about.
-func read(name string) (m report.Model, err error) {
-	data, err := os.ReadFile(name)
-	if err != nil {
-		return m, err
-	}
-	var result struct {
-		Bytes  int64    `json:"bytes"`
-		KL     *float64 `json:"kl"`
-		StdErr float64  `json:"kl_stderr"`
-	}
-	if err := json.Unmarshal(data, &result); err != nil {
-		return m, fmt.Errorf("%s: %w", name, err)
-	}
-	if result.KL == nil {
-		return m, fmt.Errorf("%s has no KL divergence: eval needs --teacher", name)
-	}
-	m.Bytes, m.KL = result.Bytes, objective.Mean{Value: *result.KL, Error: result.StdErr}
-	if preset := strings.TrimSuffix(filepath.Base(name), ".json"); export.IsPreset(preset) {
-		m.Kinds, m.Presets = []string{preset}, []string{preset}
-	}
-	return m, nil
+	return report.WriteFront(svg, "svg", []report.Run{run})
 }

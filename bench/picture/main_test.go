@@ -1,42 +1,29 @@
 package main
 
 import (
-	"os"
-	"path/filepath"
+	"io"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
-func TestDraw(t *testing.T) {
-	dir := t.TempDir()
-	write := func(name, data string) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(data), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	names := []string{
-		write("Q4_K_M.json", `{"bytes": 90000000, "kl": 0.03, "kl_stderr": 0.001}`),
-		write("Q2_K.json", `{"bytes": 70000000, "kl": 0.3, "kl_stderr": 0.01}`),
-		write("ours.json", `{"bytes": 80000000, "kl": 0.01}`),
-	}
-	out := filepath.Join(dir, "front.svg")
-	if err := draw(out, "a model", names); err != nil {
-		t.Fatal(err)
-	}
-	svg, err := os.ReadFile(out)
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestDrawLabelsPresets(t *testing.T) {
+	var svg strings.Builder
+	require.NoError(t, draw(&svg, "a model", strings.NewReader(`{"files": [
+		{"name": "Q4_K_M.gguf", "bytes": 90000000, "kl": {"value": 0.03, "stderr": 0.001}},
+		{"name": "Q2_K.gguf", "bytes": 70000000, "kl": {"value": 0.3, "stderr": 0.01}},
+		{"name": "ours.gguf", "bytes": 80000000, "kl": {"value": 0.01, "stderr": 0.001}}]}`)))
 	for _, want := range []string{"a model", "Q4_K_M", "Q2_K", "presets of llama.cpp", ">paretopress<"} {
-		if !strings.Contains(string(svg), want) {
-			t.Errorf("the picture lacks %q", want)
-		}
+		require.Contains(t, svg.String(), want)
 	}
-	for want, name := range map[string]string{"no such file": filepath.Join(dir, "none"), "needs --teacher": write("x.json", `{"bytes": 1}`)} {
-		if err := draw(out, "", []string{name}); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("error %v, want %q", err, want)
-		}
+}
+
+func TestDrawRefusesOtherInput(t *testing.T) {
+	for input, want := range map[string]string{
+		`{"kl": 0.1}`:                     "not a comparison",
+		`{"files": [{"name": "a.gguf"}]}`: "a.gguf has no KL divergence",
+	} {
+		require.ErrorContains(t, draw(io.Discard, "", strings.NewReader(input)), want)
 	}
 }

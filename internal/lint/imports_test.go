@@ -103,7 +103,7 @@ var arrows = map[string][]string{
 	"internal/app/devserver/lease":     {"internal/durable", "internal/fault"},
 	"internal/lint":                    {},
 	"bench/largemodel":                 {"internal/modeltest"},
-	"bench/picture":                    {"export", "objective", "report"},
+	"bench/picture":                    {"internal/compare", "export", "objective", "report"},
 	"bench/taskmodels":                 {"evalworker/evaluator", "export", "model", "internal/answers", "internal/durable", "internal/examples", "internal/jobdir", "internal/llama/llamatest", "internal/shrink", "internal/taskjob", "internal/taskmodel"},
 	"bench/shrinkage":                  {"engine", "internal/obs", "level", "model"},
 	"evalworker/training/trainingtest": {"internal/jobs", "internal/modeltest"},
