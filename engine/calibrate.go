@@ -135,6 +135,15 @@ func (m *Model) Calibrate(ctx context.Context, windows [][]int32, from, to int, 
 	return nil
 }
 
+// calibrationSpans splits windows into batches. The hidden states are stored batch by batch, so all
+// blocks and the head must use the same batches.
+func (m *Model) calibrationSpans(windows [][]int32) []span {
+	if m.config.Experts.Count > 0 { // Every batch decodes all experts again.
+		return spansOf(windows, max(m.threads, 4)*threadTokens)
+	}
+	return m.spans(windows)
+}
+
 // calibrateBlock runs the hidden states of all windows through one block of a plan and adds the
 // products of its inputs to grams, if there are any. Block 0 starts with the embeddings. Unless
 // advance is set, the hidden states stay what they were.
@@ -152,11 +161,7 @@ func (m *Model) calibrateBlock(ctx context.Context, windows [][]int32, block int
 		defer m.release(ws)
 		passes = append(passes, &pass{branch: br, m: m, extent: m.all(s.width), choices: s.choices, cache: s.cache, ws: ws})
 	}
-	batchTokens := m.threads * threadTokens
-	if m.config.Experts.Count > 0 { // Every batch decodes all experts again.
-		batchTokens = max(batchTokens, 4*threadTokens)
-	}
-	for _, s := range spansOf(windows, batchTokens) {
+	for _, s := range m.calibrationSpans(windows) {
 		b := m.layout(windows, s)
 		b.x, hidden = hidden[:m.stateSize(b.rows)], hidden[m.stateSize(b.rows):]
 		if !advance {
@@ -192,7 +197,7 @@ func (m *Model) calibrateBlock(ctx context.Context, windows [][]int32, block int
 // calibrateHead adds the products of the normed hidden states of all windows to the Gram of the
 // head.
 func (m *Model) calibrateHead(ctx context.Context, windows [][]int32, hidden []float32, grams []Gram) error {
-	for _, s := range m.spans(windows) {
+	for _, s := range m.calibrationSpans(windows) {
 		b := m.layout(windows, s)
 		b.x, hidden = hidden[:m.stateSize(b.rows)], hidden[m.stateSize(b.rows):]
 		t := m.tap(b, grams)

@@ -9,7 +9,10 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -233,4 +236,21 @@ func TestCalibrateThrough(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The states of an MoE model hold each batch's routes after its rows, so the head must read them in
+// the batches that the blocks wrote.
+func TestHeadGramOfMixtureIgnoresBatches(t *testing.T) {
+	ck, err := model.OpenAny(modeltest.ConvertedFamilies()["mixtral"].Folder(t))
+	require.NoError(t, err)
+	defer func() { _ = ck.Close() }()
+	windows := slices.Repeat([][]int32{{1, 5, 2, 7, 3, 9, 4, 8}}, threadTokens/4)
+	head := ck.Config().Layers
+	gram := func(threads int) []float32 {
+		m, err := Load(ck, Options{Threads: threads})
+		require.NoError(t, err)
+		defer m.Close()
+		return calibrate(t, m, windows, head, head+1)[head][0].Sum
+	}
+	require.True(t, slices.Equal(gram(1), gram(4)), "the head's Gram matrix depends on the threads")
 }
