@@ -57,6 +57,15 @@ type Outlook struct {
 	Inputs int64         // bytes on disk for statistics of the inputs, which are left out where there is no room
 	Files  int64         // bytes on disk for levels and files
 	Memory int64         // bytes of the process, without caches and the mapped model
+
+	decoded int64 // bytes of all weights in float32
+}
+
+// PeakMemory estimates the most bytes that the process takes if no memory limit interferes, given
+// the bytes for its caches. Go then lets the heap double between garbage collections, and decoded
+// weights fill their three eighths of the cache. It returns 0 if o.Memory is not known.
+func (o Outlook) PeakMemory(cache int64) int64 {
+	return max(0, 2*o.Memory-programBytes) + min(o.decoded, max(0, cache)*3/8)
 }
 
 // Work is what [Ahead] needs to know of a job, beside its model.
@@ -128,6 +137,7 @@ func Ahead(c model.Config, w Work) Outlook {
 	}
 	input(c.Hidden, 1, 1) // of the head
 	out := Outlook{Inputs: builder.InputBytes(level.LatestEdition, c) + builder.ExpertInputBytes(c, int(w.Tokens)), Files: 2 * w.Size, Memory: memoryAhead(c, w.Tokens)}
+	out.decoded = 4 * int64(c.Parameters())
 	if w.Speed <= 0 {
 		return out
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/evalworker/forecast"
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
@@ -35,10 +36,11 @@ func (c *CacheMemory) Size() int64 {
 	return size
 }
 
-// Peak estimates the most memory in bytes that a run takes until its initial file, given what it
-// needs. Below its limit, Go lets the heap double between garbage collections.
-func (c *CacheMemory) Peak(needed int64) int64 {
-	return max(needed, min(2*needed, c.Most.bytes()))
+// Peak estimates the most memory in bytes that a run takes until its initial file.
+func (c *CacheMemory) Peak(o forecast.Outlook) int64 {
+	limit := c.Most.bytes()
+	cache := cmp.Or(c.Size(), evaluator.DefaultCache(limit))
+	return max(o.Memory, min(o.PeakMemory(cache), limit))
 }
 
 // ParseCacheMemory reads --cache-memory as [CacheMemory.Bytes] has it.

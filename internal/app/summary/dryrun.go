@@ -76,7 +76,7 @@ func (pr *Printer) newDryRunReport(p resolve.RunPlan, e resolve.Estimate) (r dry
 	r.Cost = runCost{BankBytes: e.Disk, SearchTokens: p.Job.Budget, Seconds: timesOf(e, time.Duration.Seconds)}
 	r.Cost.Forecast = timesOf(e, time.Duration.Nanoseconds)
 	r.Cost.Forecast["disk"], r.Cost.Forecast["disk_most"] = e.Disk, e.DiskMost
-	r.Memory, r.Peak = e.Shapes.Memory, pr.Resolver.Cache.Peak(e.Shapes.Memory)
+	r.Memory, r.Peak = e.Shapes.Memory, pr.Resolver.Cache.Peak(e.Shapes)
 	if e.Unfit != nil {
 		r.Unfit = e.Unfit.Error()
 	}
