@@ -32,7 +32,7 @@ func workOf(r *rundir.Run, c model.Config) payload.Work {
 		// Factoring dominates for large matrices. For small ones, the samples outweigh a whole model.
 		samples := max(results.BuiltTokens/2, results.BuiltTokens*sampledParameters(r.Space, c)/scored)
 		w.Calibration = w.Window*int64(len(p.Calibration)) + samples
-		w.Costs = 3 * price.SampleWindows * w.Window // forward and backward
+		w.Costs = 2 * price.SampleWindows * w.Window // forward and backward
 	}
 	w.Finalists = results.TokenBudget(job, r.Space, len(p.Calibration), 0)
 	return w

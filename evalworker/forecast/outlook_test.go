@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/model"
 )
@@ -85,4 +87,13 @@ func TestProductSpeed(t *testing.T) {
 		t.Errorf("%.3g operations in a second", got)
 	}
 	t.Logf("%.3g operations in a second, after %v", ProductSpeed(), time.Since(began)/2)
+}
+
+// The measurements are those of docs/reference/requirements.md.
+func TestForecastOfSmolLM3IsWithinAThird(t *testing.T) {
+	c := model.Config{Arch: "llama", Layers: 36, Hidden: 2048, Heads: 16, KVHeads: 4, HeadDim: 128, FFN: 11008, Vocab: 128256, TieEmbeddings: true}
+	o := Ahead(c, Work{Tokens: 16384, Size: 1.91e9})
+	require.InEpsilon(t, 8.7e9, o.Inputs+o.Files, 1.0/3)
+	require.InEpsilon(t, 6.6e9, o.PeakMemory(4e9), 1.0/3)
+	require.Zero(t, Outlook{}.PeakMemory(4e9))
 }

@@ -100,7 +100,7 @@ func (s step) seconds(unit, later float64) float64 {
 }
 
 // fileWindows is the work of writing a file, reading it back and trying it in llama.cpp, in windows.
-const fileWindows = 5
+const fileWindows = 2
 
 // timeToFile returns the seconds until a run has its initial files.
 func timeToFile(st payload.Status, s step) float64 {

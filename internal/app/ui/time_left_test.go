@@ -38,21 +38,30 @@ func TestTimeLeftIsWithinFactorOfTwo(t *testing.T) {
 		steps  []timedStep
 	}{
 		"Granite 3.1 1B-A400M": {
-			quickRun(24, payload.Work{Window: 512, Calibration: 20480, Costs: 6144, Blocks: 16600, Head: 960}),
+			quickRun(24, payload.Work{Window: 512, Calibration: 20480, Costs: 4096, Blocks: 16600, Head: 960}),
 			[]timedStep{
 				{phase: bank, activity: build, units: 25, seconds: 585},
 				{phase: bank, activity: workflows.ActivityMeasureCosts, units: 338, seconds: 100},
 				{phase: bank, activity: build, units: 25, seconds: 450, picked: 1},
-				{seconds: 85},
+				{seconds: 30}, // from a later run with the shorter check
 			},
 		},
 		"SmolLM2-360M": {
-			quickRun(32, payload.Work{Window: 512, Calibration: 20480, Costs: 6144, Blocks: 14250, Head: 1070}),
+			quickRun(32, payload.Work{Window: 512, Calibration: 20480, Costs: 4096, Blocks: 14250, Head: 1070}),
 			[]timedStep{
 				{phase: bank, activity: build, units: 33, seconds: 500},
 				{phase: bank, activity: workflows.ActivityMeasureCosts, units: 450, seconds: 140},
 				{phase: bank, activity: build, units: 33, seconds: 705, picked: 1},
 				{seconds: 72},
+			},
+		},
+		"SmolLM3-3B": {
+			quickRun(36, payload.Work{Window: 512, Calibration: 20480, Costs: 4096, Blocks: 14980, Head: 700}),
+			[]timedStep{
+				{phase: bank, activity: build, units: 37, seconds: 2900},
+				{phase: bank, activity: workflows.ActivityMeasureCosts, units: 506, seconds: 450},
+				{phase: bank, activity: build, units: 37, seconds: 1640, picked: 1},
+				{seconds: 135},
 			},
 		},
 		"builtin, from its refinement on": {
