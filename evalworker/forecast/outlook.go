@@ -58,7 +58,7 @@ type Outlook struct {
 	Files  int64         // bytes on disk for levels and files
 	Memory int64         // bytes of the process, without caches and the mapped model
 
-	decoded int64 // bytes of all weights in float32
+	decoded int64 // bytes of the weights in float32, without experts, which are never cached
 }
 
 // PeakMemory estimates the most bytes that the process takes if no memory limit interferes, given
@@ -137,7 +137,7 @@ func Ahead(c model.Config, w Work) Outlook {
 	}
 	input(c.Hidden, 1, 1) // of the head
 	out := Outlook{Inputs: builder.InputBytes(level.LatestEdition, c) + builder.ExpertInputBytes(c, int(w.Tokens)), Files: 2 * w.Size, Memory: memoryAhead(c, w.Tokens)}
-	out.decoded = 4 * int64(c.Parameters())
+	out.decoded = 4 * (c.Parameters() - int64(experts))
 	if w.Speed <= 0 {
 		return out
 	}

@@ -65,7 +65,7 @@ func (pr *Printer) printAhead(r dryRunReport, o forecast.Outlook) {
 // printRAM prints the memory of the process, if it can be estimated.
 func (pr *Printer) printRAM(r dryRunReport) {
 	if r.Memory > 0 {
-		pr.Printf("# RAM     about %s until the initial file, plus the memory-mapped model; --max-memory can reduce this to about %s\n",
+		pr.Printf("# RAM     up to about %s until the initial file, plus the memory-mapped model; --max-memory can reduce this to about %s\n",
 			ui.Megabytes(r.Peak), ui.Megabytes(r.Memory))
 	}
 }
