@@ -76,10 +76,7 @@ func (w *Workbench) Prepare(ctx context.Context, in payload.PrepareInput, report
 
 // spaceText returns a description of a space for users.
 func spaceText(s *search.Space, job jobs.Run) string {
-	levels := 0
-	for _, u := range s.Units {
-		levels = max(levels, len(u.Levels))
-	}
+	levels := s.MostLevels()
 	how := ""
 	switch job.Space {
 	case jobs.SpaceSparsity:

@@ -40,10 +40,7 @@ func workOf(r *rundir.Run, c model.Config) payload.Work {
 
 // sampledParameters estimates how many parameters are quantized to find the KL costs of all levels.
 func sampledParameters(s *search.Space, c model.Config) (n int64) {
-	levels := 0
-	for _, u := range s.Units {
-		levels = max(levels, len(u.Levels))
-	}
+	levels := s.MostLevels()
 	for _, m := range c.BranchModules() {
 		n += int64(levels * min(m.Rows, price.SampleRows) * m.Cols)
 	}

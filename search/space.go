@@ -270,3 +270,11 @@ func (s *Space) costed() bool {
 	}
 	return false
 }
+
+// MostLevels returns the greatest number of levels that any unit has.
+func (s *Space) MostLevels() (n int) {
+	for _, u := range s.Units {
+		n = max(n, len(u.Levels))
+	}
+	return n
+}

@@ -12,7 +12,6 @@ import (
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/evalworker/refine"
 	"github.com/paretopress/paretopress/evalworker/results"
-	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/evalworker/selftext"
 	"github.com/paretopress/paretopress/internal/jobdir"
@@ -76,7 +75,7 @@ func MeasureIn(ctx context.Context, h *host.Host, job jobs.Run, searched inputs.
 	if err != nil {
 		return out, err
 	}
-	products := mostLevels(r) // with the change of each level
+	products := r.Space.MostLevels() // with the change of each level
 	if r.Prepared.OnDemand() {
 		products = 1 // of some rows
 	}
@@ -113,7 +112,7 @@ func MeasureIn(ctx context.Context, h *host.Host, job jobs.Run, searched inputs.
 	} else {
 		out.HeldOut = time.Duration((1+len(r.Targets()))*firstWindows) * each
 	}
-	models := 2*results.FrontFinalists + mostLevels(r) // with uniform baselines
+	models := 2*results.FrontFinalists + r.Space.MostLevels() // with uniform baselines
 	if job.Target != "" {
 		models = 4*results.TargetFinalists + results.RandomBaselines
 	}
@@ -166,14 +165,6 @@ func refineTime(job jobs.Run, windows int, each time.Duration) time.Duration {
 		return min(job.Time, round(windows)+round(jobs.MostRefineTokens/job.SeqLen))
 	}
 	return round(windows)
-}
-
-// mostLevels returns the greatest number of levels that a unit of a run has.
-func mostLevels(r *rundir.Run) (n int) {
-	for _, u := range r.Space.Units {
-		n = max(n, len(u.Levels))
-	}
-	return n
 }
 
 // openText opens the text of a job for a forecast. If the model is to write one, and has not done

@@ -190,7 +190,7 @@ var tests = map[string][]string{
 	"evalworker/forecast":        {"evalworker", "evalworker/runtest", "internal/modeltest"},
 	"evalworker/inputs":          {"evalworker/runtest", "internal/modeltest"},
 	"evalworker/price":           {"evalworker", "evalworker/runtest", "internal/modeltest", "workflows"},
-	"evalworker/remote":          {"evalworker/builder", "internal/modeltest"},
+	"evalworker/remote":          {"internal/modeltest"},
 	"evalworker/results":         {"evalworker", "evalworker/runtest", "internal/modeltest"},
 }
 
