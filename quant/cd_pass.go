@@ -1,8 +1,6 @@
 package quant
 
-import (
-	"github.com/paretopress/paretopress/internal/kernel"
-)
+import "github.com/paretopress/paretopress/internal/kernel"
 
 // cdTile is the number of columns within which a change of one is fed to the others by itself.
 const cdTile = 16

@@ -88,7 +88,7 @@ func (q *codebookQuantizer) round(b *packed.CodebookBlock, i int, x []float64, c
 		return
 	}
 	x, v := x[:octet], q.importance[col:]
-	scale := p.scaleOf(b.Scale, int(b.Scales[i*octet/p.book.Sub]))
+	scale := p.scaleOf(b.Scale, int(b.Scales[uint32(i*octet)/uint32(p.book.Sub)]))
 	if p.book.OffsetSpan == octet {
 		_, b.Signs[i] = p.roundSpan(x, v, scale)
 	}
@@ -97,8 +97,11 @@ func (q *codebookQuantizer) round(b *packed.CodebookBlock, i int, x []float64, c
 		offset = -offset
 	}
 	c := p.nearest((*[octet]float64)(x), (*[octet]float64)(v), scale, offset)
-	n := octet / p.book.Dim
-	copy(b.Codes[i*n:], c.codes[:n])
+	if p.book.Dim == 4 {
+		b.Codes[2*i], b.Codes[2*i+1] = c.first, c.second
+	} else {
+		b.Codes[i] = c.first
+	}
 	if offset == 0 {
 		b.Signs[i] = c.signs
 	}

@@ -3,6 +3,7 @@ package quant
 import (
 	"sync"
 
+	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/packed"
 )
 
@@ -20,6 +21,7 @@ func newPoints(book *packed.GGMLCodebook) *codebookIndex {
 	for _, v := range book.Values {
 		p.values = append(p.values, float64(v))
 	}
+	copy(p.table[:], p.values)
 	p.per = float64(len(p.values)-1) / (p.values[len(p.values)-1] - p.values[0])
 	for _, x := range book.Points {
 		p.coordinates = append(p.coordinates, float64(x))
@@ -30,12 +32,13 @@ func newPoints(book *packed.GGMLCodebook) *codebookIndex {
 	if width == 2 {
 		size = n * n
 	}
-	var between [9][9]float32
+	var between [9][16]float32
 	for a := range size {
 		for b := range size {
+			stored := b%n + b/n<<2 // as in kernel.Points
 			for x, y := a, b; x+y > 0; x, y = x/n, y/n {
 				d := book.Values[x%n] - book.Values[y%n]
-				between[a][b] += float32(d * d)
+				between[a][stored] += float32(d * d)
 			}
 		}
 	}
@@ -43,20 +46,16 @@ func newPoints(book *packed.GGMLCodebook) *codebookIndex {
 	for i, v := range book.Values {
 		index[v] = i
 	}
-	all := make([]neighbour, len(book.Points)/book.Dim)
+	all := make([]uint32, len(book.Points)/book.Dim)
 	for code := range all {
-		all[code] = neighbour(code) << 16
+		all[code] = uint32(code) << 16
 		for i, v := range book.Points[code*book.Dim:][:book.Dim] {
-			digit := index[v]
-			if i%width == 1 {
-				digit *= n
-			}
-			all[code] += neighbour(digit) << (4 * (i / width))
+			all[code] += uint32(index[v]) << (4 / width * i)
 		}
 	}
-	p.near = make([][neighbours]neighbour, size*size*size*size)
+	p.near = make([]kernel.Points, size*size*size*size)
 	for cell := range p.near {
-		b := [digits]*[9]float32{&between[cell%size], &between[cell/size%size], &between[cell/size/size%size], &between[cell/size/size/size]}
+		b := [digits]*[16]float32{&between[cell%size], &between[cell/size%size], &between[cell/size/size%size], &between[cell/size/size/size]}
 		near := &p.near[cell]
 		var distances [neighbours]float32
 		count := 0

@@ -132,13 +132,14 @@ func smallest(x []float64) float64 {
 	return least
 }
 
-// err returns an upper bound of the error with a scale.
-func (t *scaleTrials) err(scale float64) float64 {
-	least := math.Inf(1)
+// errors returns upper bounds of the errors with three scales. One loop computes all three, because
+// each minimum has to wait for the one before it.
+func (t *scaleTrials) errors(a, b, c float64) [3]float64 {
+	ea, eb, ec := math.Inf(1), math.Inf(1), math.Inf(1)
 	for _, r := range t.roundings {
-		least = min(least, r.err(scale))
+		ea, eb, ec = min(ea, r.err(a)), min(eb, r.err(b)), min(ec, r.err(c))
 	}
-	return least
+	return [3]float64{ea, eb, ec}
 }
 
 // scaleOf returns the scale of a sub-block with integer s.
@@ -208,9 +209,9 @@ func (p *codebookScales) integers(b *packed.CodebookBlock) (sum float64) {
 		if float64(2*near)*d > t.scale {
 			near = int(t.scale / d / 2)
 		}
-		least := math.Inf(1)
+		least, errors := math.Inf(1), t.errors(d*float64(2*near-1), d*float64(2*near+1), d*float64(2*near+3))
 		for k := max(near-1, 0); k <= min(near+1, p.book.ScaleTop); k++ {
-			if e := t.err(p.scaleOf(b.Scale, k)); e < least {
+			if e := errors[k-near+1]; e < least {
 				least, b.Scales[s] = e, uint8(k)
 			}
 		}

@@ -111,7 +111,7 @@ func simpleVectors(typ packed.GGMLType, w []float32) []float32 {
 				x[j], v[j] = float64(w[at+i*octet+j]), 1
 			}
 			c := p.nearest(&x, &v, p.scaleOf(b.Scale, int(b.Scales[s])), float64(book.Offset))
-			copy(b.Codes[i*octet/book.Dim:], c.codes[:octet/book.Dim])
+			copy(b.Codes[i*octet/book.Dim:], []uint16{c.first, c.second}[:octet/book.Dim])
 			if book.Offset == 0 {
 				b.Signs[i] = c.signs
 			}

@@ -98,13 +98,17 @@ func (t *integerTrials) search(s int, cover, minimum float64, x, v []float64) {
 	}
 }
 
-// try tries a scale and a minimum, if the type can store them.
-func (t *integerTrials) try(scale, minimum int) {
+// try tries a scale with each minimum, if the type can store the scale. All calls of a search must
+// pass the same number of minima, which must divide maxErrors.
+func (t *integerTrials) try(scale int, minima ...int) {
 	if scale < t.f.scaleLow || scale > t.f.scaleTop {
 		return
 	}
-	t.pairs[t.n] = [2]int{scale, minimum}
-	t.addScale(newAffineScale(float32(t.d*float32(scale)), -float32(t.dmin*float32(minimum))))
+	g := newAffineScale(float32(t.d*float32(scale)), 0)
+	for _, minimum := range minima {
+		t.pairs[t.n], g.offset = [2]int{scale, minimum}, -float32(t.dmin*float32(minimum))
+		t.addScale(g)
+	}
 	if t.n == maxErrors {
 		t.flush()
 	}
@@ -146,9 +150,11 @@ func (t *integerTrials) affine(cover, minimum float64) {
 	d, step := float64(t.d), max(cover/4, float64(t.dmin))
 	for scale := n + 3; scale > n-7; scale-- {
 		centered := minimum + float64(f.top/2*(float64(float64(scale)*d)-cover))
-		for _, by := range [4]float64{-1.5, -0.5, 0.5, 1.5} {
-			t.try(scale, nearestInt(centered+float64(by*step), c.dmin, 0, f.minTop))
+		var minima [4]int
+		for i, by := range [4]float64{-1.5, -0.5, 0.5, 1.5} {
+			minima[i] = nearestInt(centered+float64(by*step), t.dmin, 0, f.minTop)
 		}
+		t.try(scale, minima[:]...)
 	}
 	t.flush()
 	f.climb(c, t.s, t.x, t.v)

@@ -52,16 +52,15 @@ func (f *form) realScale(x, v []float64) (scale, minimum float64) {
 
 // integers returns the integers nearest to a scale and a minimum.
 func (f *form) integers(scale, minimum float64, d, dmin uint16) (int, int) {
-	return nearestInt(scale, d, f.scaleLow, f.scaleTop), nearestInt(minimum, dmin, 0, f.minTop)
+	return nearestInt(scale, float16.DecodeF16(d), f.scaleLow, f.scaleTop), nearestInt(minimum, float16.DecodeF16(dmin), 0, f.minTop)
 }
 
-func nearestInt(x float64, unit uint16, low, top int) int {
-	u := float16.DecodeF16(unit)
-	if u == 0 {
+func nearestInt(x float64, unit float32, low, top int) int {
+	if unit == 0 {
 		return 0
 	}
 	// Comparisons are several times faster than min and max, which must pass NaN on.
-	switch x /= float64(u); {
+	switch x /= float64(unit); {
 	case x > float64(top):
 		return top
 	case x > float64(low):
@@ -191,20 +190,23 @@ func (f *form) refine(c *superBlock, x, v []float64) {
 	}
 }
 
-// climb moves the integers of a sub-block while a neighbour has a smaller error.
+// climb moves the integers of a sub-block while a neighbour has a smaller error. c.errs[s] must be
+// the error of the present integers.
 func (f *form) climb(c *superBlock, s int, x, v []float64) {
-	c.errs[s] = f.errOf(x, v, c.d, c.dmin, c.scales[s], c.mins[s])
+	d, dmin := float16.DecodeF16(c.d), float16.DecodeF16(c.dmin)
+	t := f.errorBatch()
+	var around [maxErrors][2]int
 	for range maxFits {
 		scale, minimum := c.scales[s], c.mins[s]
-		t := f.errorBatch()
-		var around [maxErrors][2]int
-		for i := scale - 1; i <= scale+1; i++ {
-			for j := minimum - 1; j <= minimum+1; j++ {
-				if i < f.scaleLow || i > f.scaleTop || j < 0 || j > f.minTop || i == scale && j == minimum {
+		t.n = 0
+		for i := max(scale-1, f.scaleLow); i <= min(scale+1, f.scaleTop); i++ {
+			g := newAffineScale(float32(d*float32(i)), 0)
+			for j := max(minimum-1, 0); j <= min(minimum+1, f.minTop); j++ {
+				if i == scale && j == minimum {
 					continue
 				}
-				around[t.n] = [2]int{i, j}
-				t.add(c.d, c.dmin, i, j)
+				around[t.n], g.offset = [2]int{i, j}, -float32(dmin*float32(j))
+				t.addScale(g)
 			}
 		}
 		for i, e := range t.errors(x, v) {
@@ -241,13 +243,17 @@ func (f *form) fitUnits(c *superBlock, x, v []float64) superBlock {
 	case pp > 0:
 		next.d = float16.EncodeF16(float32((xp - float64(float64(float16.DecodeF16(c.dmin))*pr)) / pp))
 	}
+	if next.d == c.d && next.dmin == c.dmin {
+		return next
+	}
 	next.err = 0
 	if next.d&0x7fff >= 0x7c00 || next.dmin&0x7fff >= 0x7c00 {
 		next.err = math.Inf(1)
 		return next
 	}
 	for s := range superSize / f.sub {
-		next.err += f.errOf(f.part(x, s), f.part(v, s), next.d, next.dmin, next.scales[s], next.mins[s])
+		next.errs[s] = f.errOf(f.part(x, s), f.part(v, s), next.d, next.dmin, next.scales[s], next.mins[s])
+		next.err += next.errs[s]
 	}
 	return next
 }
@@ -268,10 +274,12 @@ func (f *form) rechoose(b *ggmlBlock, s int, x, v []float64) {
 // with the same weights changes nothing.
 func (f *form) chooseIntegers(b *ggmlBlock, s int, scale, minimum float64, x, v []float64) {
 	c := superBlock{d: b.scale, dmin: b.offset, scales: b.scales, mins: b.mins}
+	c.errs[s] = f.errOf(x, v, c.d, c.dmin, c.scales[s], c.mins[s])
 	f.climb(&c, s, x, v)
 	now, scaleNow, minNow := c.errs[s], c.scales[s], c.mins[s]
 	c.scales[s], c.mins[s] = f.integers(scale, minimum, c.d, c.dmin)
 	if c.scales[s] != scaleNow || c.mins[s] != minNow {
+		c.errs[s] = f.errOf(x, v, c.d, c.dmin, c.scales[s], c.mins[s])
 		if f.climb(&c, s, x, v); !(c.errs[s] < now) {
 			c.scales[s], c.mins[s] = scaleNow, minNow
 		}

@@ -1359,6 +1359,16 @@ func fitTrialsAVX2(sums *[3][8]float64, x *float64, importance *float64, n int, 
 //go:noescape
 func errTrialsAVX2(sums *[8]float64, x *float64, importance *float64, n int, scale *[8]float64, inverse *[8]float64, offset *[8]float64, low float64, top float64, table *[512]float64)
 
+// nearest4AVX512 computes the same index as nearest4Go.
+//
+//go:noescape
+func nearest4AVX512(index *int, points *[16]uint32, values *[8]float64, x *[4]float64, importance *[4]float64)
+
+// nearest8AVX512 computes the same index as nearest8Go.
+//
+//go:noescape
+func nearest8AVX512(index *int, points *[16]uint32, values *[8]float64, x *[8]float64, importance *[8]float64)
+
 // peakAVX512 runs a register-only loop on 12 vectors of the register's length, steps >= 1.
 //
 //	for range steps {
@@ -1939,6 +1949,24 @@ func (v variant) errTrials(sums *[8]float64, x, importance *float64, n int, scal
 		errTrialsAVX2(sums, x, importance, n, scale, inverse, offset, low, top, table)
 	default:
 		errTrialsGo(sums, x, importance, n, scale, inverse, offset, low, top, table)
+	}
+}
+
+func (v variant) nearest4(index *int, points *[16]uint32, values *[8]float64, x, importance *[4]float64) {
+	switch {
+	case v >= avx512:
+		nearest4AVX512(index, points, values, x, importance)
+	default:
+		nearest4Go(index, points, values, x, importance)
+	}
+}
+
+func (v variant) nearest8(index *int, points *[16]uint32, values *[8]float64, x, importance *[8]float64) {
+	switch {
+	case v >= avx512:
+		nearest8AVX512(index, points, values, x, importance)
+	default:
+		nearest8Go(index, points, values, x, importance)
 	}
 }
 

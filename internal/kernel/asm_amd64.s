@@ -11419,6 +11419,172 @@ integers1:
 	VZEROUPPER
 	RET
 
+// func nearest4AVX512(index *int, points *[16]uint32, values *[8]float64, x *[4]float64, importance *[4]float64)
+// Requires: AVX, AVX512F
+TEXT ·nearest4AVX512(SB), NOSPLIT, $0-40
+	MOVQ         points+8(FP), AX
+	MOVQ         x+24(FP), CX
+	MOVQ         importance+32(FP), DX
+	MOVQ         values+16(FP), BX
+	VMOVUPD      (BX), Z0
+	VPMOVZXDQ    (AX), Z1
+	VPMOVZXDQ    32(AX), Z2
+	VSUBPD.BCST  (CX), Z0, Z3
+	VMULPD       Z3, Z3, Z3
+	VMULPD.BCST  (DX), Z3, Z3
+	VPERMPD      Z3, Z1, Z4
+	VPSRLQ       $0x04, Z1, Z1
+	VPERMPD      Z3, Z2, Z3
+	VPSRLQ       $0x04, Z2, Z2
+	VSUBPD.BCST  8(CX), Z0, Z5
+	VMULPD       Z5, Z5, Z5
+	VMULPD.BCST  8(DX), Z5, Z5
+	VPERMPD      Z5, Z1, Z6
+	VPSRLQ       $0x04, Z1, Z1
+	VPERMPD      Z5, Z2, Z5
+	VPSRLQ       $0x04, Z2, Z2
+	VADDPD       Z6, Z4, Z4
+	VADDPD       Z5, Z3, Z3
+	VSUBPD.BCST  16(CX), Z0, Z5
+	VMULPD       Z5, Z5, Z5
+	VMULPD.BCST  16(DX), Z5, Z5
+	VPERMPD      Z5, Z1, Z6
+	VPSRLQ       $0x04, Z1, Z1
+	VPERMPD      Z5, Z2, Z5
+	VPSRLQ       $0x04, Z2, Z2
+	VADDPD       Z6, Z4, Z4
+	VADDPD       Z5, Z3, Z3
+	VSUBPD.BCST  24(CX), Z0, Z0
+	VMULPD       Z0, Z0, Z0
+	VMULPD.BCST  24(DX), Z0, Z0
+	VPERMPD      Z0, Z1, Z5
+	VPSRLQ       $0x04, Z1, Z1
+	VPERMPD      Z0, Z2, Z0
+	VPSRLQ       $0x04, Z2, Z2
+	VADDPD       Z5, Z4, Z4
+	VADDPD       Z0, Z3, Z3
+	MOVQ         $0x7ff0000000000000, AX
+	VPBROADCASTQ AX, Z1
+	VPMINUQ      Z1, Z4, Z4
+	VPMINUQ      Z1, Z3, Z3
+	VPMINUQ      Z4, Z3, Z0
+	VALIGNQ      $0x04, Z0, Z0, Z1
+	VPMINUQ      Z1, Z0, Z0
+	VALIGNQ      $0x02, Z0, Z0, Z1
+	VPMINUQ      Z1, Z0, Z0
+	VALIGNQ      $0x01, Z0, Z0, Z1
+	VPMINUQ      Z1, Z0, Z0
+	VPCMPEQQ     Z0, Z4, K1
+	VPCMPEQQ     Z0, Z3, K2
+	KUNPCKBW     K1, K2, K1
+	KMOVW        K1, AX
+	BSFL         AX, AX
+	MOVQ         index+0(FP), CX
+	MOVQ         AX, (CX)
+	VZEROUPPER
+	RET
+
+// func nearest8AVX512(index *int, points *[16]uint32, values *[8]float64, x *[8]float64, importance *[8]float64)
+// Requires: AVX, AVX512F
+TEXT ·nearest8AVX512(SB), NOSPLIT, $0-40
+	MOVQ            points+8(FP), AX
+	MOVQ            x+24(FP), CX
+	MOVQ            importance+32(FP), DX
+	MOVQ            values+16(FP), BX
+	VBROADCASTF64X4 (BX), Z0
+	VPMOVZXDQ       (AX), Z1
+	VPMOVZXDQ       32(AX), Z2
+	VSUBPD.BCST     (CX), Z0, Z3
+	VMULPD          Z3, Z3, Z3
+	VMULPD.BCST     (DX), Z3, Z3
+	VPERMPD         Z3, Z1, Z4
+	VPSRLQ          $0x02, Z1, Z1
+	VPERMPD         Z3, Z2, Z3
+	VPSRLQ          $0x02, Z2, Z2
+	VSUBPD.BCST     8(CX), Z0, Z5
+	VMULPD          Z5, Z5, Z5
+	VMULPD.BCST     8(DX), Z5, Z5
+	VPERMPD         Z5, Z1, Z6
+	VPSRLQ          $0x02, Z1, Z1
+	VPERMPD         Z5, Z2, Z5
+	VPSRLQ          $0x02, Z2, Z2
+	VADDPD          Z6, Z4, Z4
+	VADDPD          Z5, Z3, Z3
+	VSUBPD.BCST     16(CX), Z0, Z5
+	VMULPD          Z5, Z5, Z5
+	VMULPD.BCST     16(DX), Z5, Z5
+	VPERMPD         Z5, Z1, Z6
+	VPSRLQ          $0x02, Z1, Z1
+	VPERMPD         Z5, Z2, Z5
+	VPSRLQ          $0x02, Z2, Z2
+	VSUBPD.BCST     24(CX), Z0, Z7
+	VMULPD          Z7, Z7, Z7
+	VMULPD.BCST     24(DX), Z7, Z7
+	VPERMPD         Z7, Z1, Z8
+	VPSRLQ          $0x02, Z1, Z1
+	VPERMPD         Z7, Z2, Z7
+	VPSRLQ          $0x02, Z2, Z2
+	VADDPD          Z8, Z6, Z6
+	VADDPD          Z7, Z5, Z5
+	VADDPD          Z6, Z4, Z4
+	VADDPD          Z5, Z3, Z3
+	VSUBPD.BCST     32(CX), Z0, Z5
+	VMULPD          Z5, Z5, Z5
+	VMULPD.BCST     32(DX), Z5, Z5
+	VPERMPD         Z5, Z1, Z6
+	VPSRLQ          $0x02, Z1, Z1
+	VPERMPD         Z5, Z2, Z5
+	VPSRLQ          $0x02, Z2, Z2
+	VSUBPD.BCST     40(CX), Z0, Z7
+	VMULPD          Z7, Z7, Z7
+	VMULPD.BCST     40(DX), Z7, Z7
+	VPERMPD         Z7, Z1, Z8
+	VPSRLQ          $0x02, Z1, Z1
+	VPERMPD         Z7, Z2, Z7
+	VPSRLQ          $0x02, Z2, Z2
+	VADDPD          Z8, Z6, Z6
+	VADDPD          Z7, Z5, Z5
+	VADDPD          Z6, Z4, Z4
+	VADDPD          Z5, Z3, Z3
+	VSUBPD.BCST     48(CX), Z0, Z5
+	VMULPD          Z5, Z5, Z5
+	VMULPD.BCST     48(DX), Z5, Z5
+	VPERMPD         Z5, Z1, Z6
+	VPSRLQ          $0x02, Z1, Z1
+	VPERMPD         Z5, Z2, Z5
+	VPSRLQ          $0x02, Z2, Z2
+	VSUBPD.BCST     56(CX), Z0, Z0
+	VMULPD          Z0, Z0, Z0
+	VMULPD.BCST     56(DX), Z0, Z0
+	VPERMPD         Z0, Z1, Z7
+	VPSRLQ          $0x02, Z1, Z1
+	VPERMPD         Z0, Z2, Z0
+	VPSRLQ          $0x02, Z2, Z2
+	VADDPD          Z7, Z6, Z6
+	VADDPD          Z0, Z5, Z5
+	VADDPD          Z6, Z4, Z4
+	VADDPD          Z5, Z3, Z3
+	MOVQ            $0x7ff0000000000000, AX
+	VPBROADCASTQ    AX, Z1
+	VPMINUQ         Z1, Z4, Z4
+	VPMINUQ         Z1, Z3, Z3
+	VPMINUQ         Z4, Z3, Z0
+	VALIGNQ         $0x04, Z0, Z0, Z1
+	VPMINUQ         Z1, Z0, Z0
+	VALIGNQ         $0x02, Z0, Z0, Z1
+	VPMINUQ         Z1, Z0, Z0
+	VALIGNQ         $0x01, Z0, Z0, Z1
+	VPMINUQ         Z1, Z0, Z0
+	VPCMPEQQ        Z0, Z4, K1
+	VPCMPEQQ        Z0, Z3, K2
+	KUNPCKBW        K1, K2, K1
+	KMOVW           K1, AX
+	BSFL            AX, AX
+	MOVQ            index+0(FP), CX
+	MOVQ            AX, (CX)
+	VZEROUPPER
+	RET
+
 // func peakAVX512(steps int, x float32)
 // Requires: AVX, AVX512F
 TEXT ·peakAVX512(SB), NOSPLIT, $0-12

@@ -14,14 +14,18 @@ import (
 // again less often; the bits are the same, because storing and loading an accumulator does not
 // change it. With 1 MB of cache (Zen 4) slabs of 690 KB with shapes from 84 x 2048 to 252 x 640
 // differ by 1 % up to 1536 columns, and fewer columns cost 5 % at 4096. With 2 MB (Sapphire Rapids)
-// 252 x 1024 gains 13 % at 4096 columns.
-var blockM, blockK = blocking(cpuid.CPU.Cache.L2)
+// 252 x 1024 gains 13 % at 4096 columns. Skylake has 1 MB and a slow third-level cache, so the
+// panels must fit beside the slab: 126 x 1024 gains about 10 % there from 2048 columns on.
+var blockM, blockK = blocking(cpuid.CPU.Cache.L2, cpuid.CPU.VendorID)
 
 // blocking returns blockM and blockK for the size of a core's second-level cache in bytes; 0 or
 // less means unknown.
-func blocking(cache int) (m, k int) {
-	if cache >= 2<<20 {
+func blocking(cache int, vendor cpuid.Vendor) (m, k int) {
+	switch {
+	case cache >= 2<<20:
 		return 252, 1024
+	case cache == 1<<20 && vendor == cpuid.Intel:
+		return 126, 1024
 	}
 	return 84, 2048
 }
@@ -70,6 +74,12 @@ func MatMul(c []float32, ldc int, a []float32, lda, m int, w *Panels, p0, p1 int
 		return
 	}
 	v := current()
+	if p1 == p0+1 && p1*PanelWidth <= w.Rows && 0 < m && m <= blockM && cols <= blockK {
+		// Error feedback makes millions of tiny products, which take less time than the blocking.
+		t := tile{k: cols, lda: lda, ldc: ldc, accumulate: accumulate, a: a, b: w.Data[p0*cols*PanelWidth:], c: c[p0*PanelWidth:]}
+		t.wide(v, m)
+		return
+	}
 	var copied []float32
 	if lda%1024 == 0 && p1-p0 >= copyPanels {
 		kept := slabs.Get().(*[]float32)
@@ -153,9 +163,10 @@ var registerTiles = [numVariants]struct{ rows, columns int }{
 // the next panel.
 func (t tile) wide(v variant, rows int) {
 	most, columns := registerTiles[v].rows, registerTiles[v].columns
-	n := (rows + most - 1) / most
+	n := int(uint32(rows+most-1) / uint32(most)) // Skylake divides 32 bits three times as fast as 64.
+	var r0, r1 int
 	for i := range n {
-		r0, r1 := rows*i/n, rows*(i+1)/n
+		r0, r1 = r1, int(uint32(rows*(i+1))/uint32(n))
 		ahead := t.share(i)
 		for j := 0; j < PanelWidth; j += columns {
 			v.matmul(r1-r0, t.k, &t.a[r0*t.lda], 4*t.lda, &t.b[j], &t.c[r0*t.ldc+j], 4*t.ldc, t.accumulate, ahead)

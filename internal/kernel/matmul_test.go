@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/paretopress/paretopress/internal/kernel/kerneltest"
+
+	"github.com/klauspost/cpuid/v2"
 )
 
 // product is the definition of MatMul, element by element.
@@ -59,8 +61,8 @@ func TestMatMulBlocks(t *testing.T) {
 		blockM, blockK = m, k
 		slabs = sync.Pool{New: newSlab}
 	}()
-	for _, cache := range []int{1 << 20, 2 << 20} {
-		blockM, blockK = blocking(cache)
+	for _, cache := range []int{512 << 10, 1 << 20, 2 << 20} {
+		blockM, blockK = blocking(cache, cpuid.Intel)
 		slabs = sync.Pool{New: newSlab}
 		checkMatMul(t, []shape{
 			{2, 35, blockK + 1}, {1, 32, 2*blockK + 3}, {blockM + 1, 32, 4}, {2*blockM + 5, 1, 3},

@@ -173,6 +173,14 @@ func (v variant) errTrials(sums *[8]float64, x, importance *float64, n int, scal
 	errTrialsGo(sums, x, importance, n, scale, inverse, offset, low, top, table)
 }
 
+func (v variant) nearest4(index *int, points *[16]uint32, values *[8]float64, x, importance *[4]float64) {
+	nearest4Go(index, points, values, x, importance)
+}
+
+func (v variant) nearest8(index *int, points *[16]uint32, values *[8]float64, x, importance *[8]float64) {
+	nearest8Go(index, points, values, x, importance)
+}
+
 func (v variant) peak(steps int, x float32) {
 	peakGo(steps, x)
 }

@@ -121,12 +121,12 @@ func (c *GGMLCodebook) lookUp(codes []byte, lines []kernel.Line, src []byte) {
 // Octet writes weights 8i … 8i+7 of a block.
 func (c *GGMLCodebook) Octet(dst *[8]float32, b *CodebookBlock, i int) {
 	if c.Dim == 4 {
-		copy(dst[:4], c.Points[4*int(b.Codes[2*i]):])
-		copy(dst[4:], c.Points[4*int(b.Codes[2*i+1]):])
+		*(*[4]float32)(dst[:4]) = [4]float32(c.Points[4*int(b.Codes[2*i]):])
+		*(*[4]float32)(dst[4:]) = [4]float32(c.Points[4*int(b.Codes[2*i+1]):])
 	} else {
 		copy(dst[:], c.Points[8*int(b.Codes[i]):])
 	}
-	scale := float16.DecodeF16(b.Scale) * c.Unit * float32(2*int(b.Scales[8*i/c.Sub])+1)
+	scale := float16.DecodeF16(b.Scale) * c.Unit * float32(2*int(b.Scales[uint32(8*i)/uint32(c.Sub)])+1)
 	if c.Offset != 0 {
 		offset := c.Offset * float32(1-2*int(b.Signs[i]))
 		for j, v := range dst {

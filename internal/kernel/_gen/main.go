@@ -28,7 +28,7 @@ func main() {
 func run() error {
 	g := &gen{Context: build.NewContext()}
 	g.ConstraintExpr("!noasm")
-	for _, generate := range []func(*gen){matmul, bf16, amx, vector, decode, transpose, matmul64, trials, peak} {
+	for _, generate := range []func(*gen){matmul, bf16, amx, vector, decode, transpose, matmul64, trials, codebook, peak} {
 		generate(g)
 	}
 	file, err := g.Result()
