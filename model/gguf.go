@@ -108,7 +108,7 @@ func ggufConfig(g *gguf.File, tensors map[string]Tensor) (Config, error) {
 		return Config{}, err
 	case arch == "":
 		if kind, _ := g.String("general.type", ""); kind == "imatrix" {
-			return Config{}, fault.Job("it is an importance matrix, not a model")
+			return Config{}, fault.Malformed("it is an importance matrix, not a model")
 		}
 		return Config{}, fault.Malformed("there is no general.architecture")
 	case p.of == nil:
