@@ -2,6 +2,7 @@ package evalworker
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"time"
 
@@ -102,6 +103,8 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 		return build.Result, err
 	}
 	s.Trim() // the Gram matrices and their factors need the memory
+	// Otherwise the heap would first grow to twice the size that it had with the caches.
+	runtime.GC()
 	switch through := builder.Through(builder.PrecedingLevels(r.Job, need, s.Config()), by, b); {
 	case build.Squares != nil:
 		err = eachBlock(s.Config(), in.From, in.To, each)

@@ -62,10 +62,10 @@ type Outlook struct {
 }
 
 // PeakMemory estimates the most bytes that the process takes if no memory limit interferes, given
-// the bytes for its caches. Go then lets the heap double between garbage collections, and decoded
-// weights fill their three eighths of the cache. It returns 0 if o.Memory is not known.
+// the bytes for its caches. Until the initial file, only decoded weights are cached. It returns 0 if
+// o.Memory is not known.
 func (o Outlook) PeakMemory(cache int64) int64 {
-	return max(0, 2*o.Memory-programBytes) + min(o.decoded, max(0, cache)*3/8)
+	return o.Memory + min(o.decoded, max(0, cache)*3/8)
 }
 
 // Work is what [Ahead] needs to know of a job, beside its model.
@@ -153,9 +153,20 @@ func Ahead(c model.Config, w Work) Outlook {
 	return out
 }
 
-// Forecast returns the outlook of a job that searches a space, as if its bank were empty.
+// Output returns the size of the output files in bytes. They are the half of o.Files that is not in
+// the bank.
+func (o Outlook) Output() int64 { return o.Files / 2 }
+
+// Initial returns the forecast until the initial file, as if the bank were empty.
+func (o Outlook) Initial() Forecast {
+	stored := o.Inputs + o.Files - o.Output()
+	return Forecast{Text: o.Text, Levels: o.Levels, Disk: stored, DiskMost: stored}
+}
+
+// Forecast is like [Outlook.Initial] for the whole of a job that searches a space.
 func (o Outlook) Forecast(job jobs.Run, s *search.Space) Forecast {
-	f := Forecast{Text: o.Text, Levels: o.Levels, Disk: o.Inputs + o.Files, DiskMost: o.Inputs + o.Files/2}
+	f := o.Initial()
+	f.DiskMost = o.Inputs
 	for _, u := range s.Units {
 		for _, l := range u.Levels {
 			f.DiskMost += l.Bytes

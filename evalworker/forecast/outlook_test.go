@@ -94,6 +94,12 @@ func TestForecastOfSmolLM3IsWithinAThird(t *testing.T) {
 	c := model.Config{Arch: "llama", Layers: 36, Hidden: 2048, Heads: 16, KVHeads: 4, HeadDim: 128, FFN: 11008, Vocab: 128256, TieEmbeddings: true}
 	o := Ahead(c, Work{Tokens: 16384, Size: 1.91e9})
 	require.InEpsilon(t, 8.7e9, o.Inputs+o.Files, 1.0/3)
-	require.InEpsilon(t, 6.6e9, o.PeakMemory(4e9), 1.0/3)
+	require.InEpsilon(t, 4.6e9, o.PeakMemory(4e9), 1.0/3)
 	require.Zero(t, Outlook{}.PeakMemory(4e9))
+}
+
+func TestForecastLeavesOutputFilesOut(t *testing.T) {
+	o := Outlook{Inputs: 500, Files: 2 * 30}
+	require.Equal(t, int64(30), o.Output())
+	require.Equal(t, Forecast{Disk: 530, DiskMost: 530}, o.Initial())
 }

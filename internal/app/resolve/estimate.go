@@ -35,8 +35,8 @@ func (rs *Resolver) Estimate(ctx context.Context, p *RunPlan) (e Estimate, err e
 	}
 	if u := rs.Ahead; u != nil { // also for a run that has begun, whose model has left the cache
 		o := rs.Outlook(p.Job, u.Config)
-		e = Estimate{Shapes: o, Download: u.Bytes, Sizes: FitsAhead(p.Job, u.Config, u.Bytes)}
-		e.Text, e.Levels, e.Disk, e.DiskMost = o.Text, o.Levels, o.Inputs+o.Files, o.Inputs+o.Files
+		e = Estimate{Forecast: o.Initial(), Shapes: o, Download: u.Bytes, Sizes: FitsAhead(p.Job, u.Config, u.Bytes)}
+		e.Sizes.Files = o.Output()
 		e.Unfit = cmp.Or(p.refusal(e.Sizes), rs.CheckAhead(p.Job, u, o))
 		return e, nil
 	}
@@ -71,14 +71,12 @@ func (rs *Resolver) Estimate(ctx context.Context, p *RunPlan) (e Estimate, err e
 	return e, nil
 }
 
-// WithFiles returns the forecast with the output files included in its disk space. A measured
-// forecast leaves them out, because they may be on another disk.
+// WithFiles returns the forecast with the output files included in its disk space. A forecast
+// by itself leaves them out, because they may be on another disk.
 func (e Estimate) WithFiles() forecast.Forecast {
 	f := e.Forecast
-	if e.Measured {
-		f.Disk += e.Sizes.Files
-		f.DiskMost += e.Sizes.Files
-	}
+	f.Disk += e.Sizes.Files
+	f.DiskMost += e.Sizes.Files
 	return f
 }
 

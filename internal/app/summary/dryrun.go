@@ -75,7 +75,8 @@ func (pr *Printer) newDryRunReport(p resolve.RunPlan, e resolve.Estimate) (r dry
 	r = dryRunReport{Run: p.ID, Folder: p.Folder, Job: p.Job.Unpruned(), Notes: e.Sizes.Remarks}
 	r.Cost = runCost{BankBytes: e.Disk, SearchTokens: p.Job.Budget, Seconds: timesOf(e, time.Duration.Seconds)}
 	r.Cost.Forecast = timesOf(e, time.Duration.Nanoseconds)
-	r.Cost.Forecast["disk"], r.Cost.Forecast["disk_most"] = e.Disk, e.DiskMost
+	total := e.WithFiles()
+	r.Cost.Forecast["disk"], r.Cost.Forecast["disk_most"] = total.Disk, total.DiskMost
 	r.Memory, r.Peak = e.Shapes.Memory, pr.Resolver.Cache.Peak(e.Shapes)
 	if e.Unfit != nil {
 		r.Unfit = e.Unfit.Error()
