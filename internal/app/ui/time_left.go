@@ -100,7 +100,8 @@ func (s step) seconds(unit, later float64) float64 {
 }
 
 // fileWindows is the work of writing a file, reading it back and trying it in llama.cpp, in windows.
-const fileWindows = 2
+// It was about 3 for two dense models and 10 for an MoE model, whose file is large for its compute.
+const fileWindows = 5
 
 // timeToFile returns the seconds until a run has its initial files.
 func timeToFile(st payload.Status, s step) float64 {

@@ -40,10 +40,10 @@ func TestTimeLeftIsWithinFactorOfTwo(t *testing.T) {
 		"Granite 3.1 1B-A400M": {
 			quickRun(24, payload.Work{Window: 512, Calibration: 20480, Costs: 4096, Blocks: 16600, Head: 960}),
 			[]timedStep{
-				{phase: bank, activity: build, units: 25, seconds: 585},
-				{phase: bank, activity: workflows.ActivityMeasureCosts, units: 338, seconds: 100},
-				{phase: bank, activity: build, units: 25, seconds: 450, picked: 1},
-				{seconds: 30}, // from a later run with the shorter check
+				{phase: bank, activity: build, units: 25, seconds: 259},
+				{phase: bank, activity: workflows.ActivityMeasureCosts, units: 338, seconds: 118},
+				{phase: bank, activity: build, units: 25, seconds: 298, picked: 1},
+				{seconds: 84},
 			},
 		},
 		"SmolLM2-360M": {
