@@ -2,9 +2,7 @@ package forecast
 
 import (
 	"cmp"
-	"runtime"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/paretopress/paretopress/evalworker/builder"
@@ -15,8 +13,6 @@ import (
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/internal/kernel"
-	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
@@ -32,8 +28,9 @@ const (
 	factorSpeed    = 0.7                          // relative to the speed of products
 	feedbackOps    = 3                            // for each weight and column: error feedback, and a pass of descent
 	feedbackSpeed  = 0.75                         // relative to the speed of products
-	scaleTime      = 250e-9                       // seconds to choose the scale of a weight
-	briefScaleTime = 110e-9                       // likewise, of an expert, and to decode it for each batch
+	usualTime      = 250e-9                       // seconds per weight, if [WeightTime] was not measured
+	expertShare    = 0.25                         // of that time, for the shorter search that experts get
+	sampledLevels  = 12                           // at which some rows of each matrix are quantized, for their KL costs
 )
 
 // What the process holds, for [Ahead].
@@ -76,6 +73,9 @@ type Work struct {
 	Threads int     // that compute
 	Speed   float64 // operations that one of them does in a second, as [ProductSpeed] measures it; 0: times are not known
 
+	// WeightTime is the result of [WeightTime] in seconds. If it is 0, a fast CPU is assumed.
+	WeightTime float64
+
 	lateScales bool // See [builder.Builder.LateScales].
 }
 
@@ -109,7 +109,7 @@ func WorkOf(job jobs.Run, c model.Config) Work {
 // Ahead estimates what a run will take on a model that is not there yet: to calibrate, to price
 // levels from gradients and to build the levels of the first file.
 func Ahead(c model.Config, w Work) Outlook {
-	var weights, experts, products, squares, cubes float64 // sums over matrices and distinct inputs
+	var weights, experts, samples, products, squares, cubes float64 // sums over matrices and distinct inputs
 	input := func(cols, summed, factored int) {
 		n := float64(cols)
 		squares, cubes = squares+float64(summed)*n*n, cubes+float64(factored)*n*n*n
@@ -117,9 +117,12 @@ func Ahead(c model.Config, w Work) Outlook {
 	for _, m := range c.BranchModules() {
 		weights += float64(c.ActiveWeights(m))
 		stack := m.Count > 1
+		sampled := float64(sampledLevels * min(m.Rows, price.SampleRows) * m.Cols)
 		if stack {
 			experts += float64(m.Rows) * float64(m.Cols)
+			sampled *= expertShare
 		}
+		samples += sampled
 		own := stack && evaluator.HasOwnGrams(c.Experts, m.Cols, int(w.Tokens))
 		if stack && m.Last() && !own { // rounded without feedback
 			continue
@@ -148,7 +151,8 @@ func Ahead(c model.Config, w Work) Outlook {
 	out.Text = took(2*(weights+head)*float64(w.Writes), 0)
 	text := 2*weights*tokens + squares*tokens + (weights+head)*(6*gradientTokens+2*checkTokens)
 	rounding := factorings*cubes/3/factorSpeed + feedbackOps*(products+head*float64(c.Hidden))/feedbackSpeed
-	out.Levels = took(text+rounding, scaleTime*(float64(c.Parameters())-experts)+briefScaleTime*experts)
+	quantized := float64(c.Parameters()) - (1-expertShare)*experts + samples
+	out.Levels = took(text+rounding, quantized*cmp.Or(w.WeightTime, usualTime))
 	out.Token = took(2*(weights+2*head), 0)
 	return out
 }
@@ -205,39 +209,6 @@ func memoryAhead(c model.Config, tokens int64) int64 {
 	}
 	calibration := 4 * (float64(tokens)*float64(c.Hidden) + block)
 	return programBytes + max(int64(calibration), evaluator.GradientBytes(c, gradientTokens/2)) // in two batches
-}
-
-// ProductSpeed measures how many operations a thread does in a second when all threads multiply
-// matrices in float32, in a fifth of a second. Two threads of one core do little more than one.
-func ProductSpeed() float64 {
-	speeds := make([]float64, runtime.GOMAXPROCS(0))
-	var all sync.WaitGroup
-	for i := range speeds {
-		all.Go(func() { speeds[i] = threadSpeed() })
-	}
-	all.Wait()
-	return slices.Max(speeds)
-}
-
-// threadSpeed is ProductSpeed for the calling thread.
-func threadSpeed() float64 {
-	const rows, n, stride, long = 128, 1024, 1040, 200 * time.Millisecond
-	w := kernel.NewPanels(n, n)
-	a, c := make([]float32, rows*stride), make([]float32, rows*stride)
-	for i := range a {
-		a[i] = 1
-	}
-	for i := range w.Data {
-		w.Data[i] = 1
-	}
-	var times []time.Duration
-	for began := time.Now(); times == nil || time.Since(began) < long; {
-		elapsed := machine.Stopwatch()
-		kernel.MatMul(c, stride, a, stride, rows, w, 0, w.Panels(), false)
-		times = append(times, elapsed())
-	}
-	slices.Sort(times) // the median leaves out other work, and the moments when a thread was alone
-	return 2 * rows * n * n / times[len(times)/2].Seconds()
 }
 
 // PresetAhead estimates the size of the GGUF file that a preset of llama.cpp makes of a model, from

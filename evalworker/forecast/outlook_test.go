@@ -89,10 +89,18 @@ func TestProductSpeed(t *testing.T) {
 	t.Logf("%.3g operations in a second, after %v", ProductSpeed(), time.Since(began)/2)
 }
 
+func TestWeightTimeIsPlausible(t *testing.T) {
+	for _, bits := range []float64{2.5, 4.8} {
+		got := WeightTime(bits)
+		require.True(t, 1e-9 < got && got < 1e-3, "%g seconds at %g bits", got, bits)
+	}
+}
+
 // The measurements are those of docs/reference/requirements.md.
 func TestForecastOfSmolLM3IsWithinAThird(t *testing.T) {
 	c := model.Config{Arch: "llama", Layers: 36, Hidden: 2048, Heads: 16, KVHeads: 4, HeadDim: 128, FFN: 11008, Vocab: 128256, TieEmbeddings: true}
-	o := Ahead(c, Work{Tokens: 16384, Size: 1.91e9})
+	o := Ahead(c, Work{Tokens: 16384, Size: 1.91e9, Threads: 1, Speed: 90e9, WeightTime: 610e-9})
+	require.InEpsilon(t, 2.2, o.Levels.Hours(), 0.2)
 	require.InEpsilon(t, 8.7e9, o.Inputs+o.Files, 1.0/3)
 	require.InEpsilon(t, 4.6e9, o.PeakMemory(4e9), 1.0/3)
 	require.Zero(t, Outlook{}.PeakMemory(4e9))

@@ -67,6 +67,7 @@ func (rs *Resolver) Outlook(job jobs.Run, c model.Config) forecast.Outlook {
 	w.Threads = rs.ThreadCount()
 	if job.Method == jobs.MethodGuided && job.Quantizes() && job.Deployable != "" { // others build all levels first
 		w.Speed = forecast.ProductSpeed()
+		w.WeightTime = forecast.WeightTime(8 * float64(w.Size) / float64(c.Parameters()))
 	}
 	return forecast.Ahead(c, w)
 }
