@@ -2,7 +2,6 @@ package evalworker
 
 import (
 	"context"
-	"runtime"
 	"slices"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/evalworker/rundir"
+	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -103,8 +103,7 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 		return build.Result, err
 	}
 	s.Trim() // the Gram matrices and their factors need the memory
-	// Otherwise the heap would first grow to twice the size that it had with the caches.
-	runtime.GC()
+	machine.CollectLargeHeap()
 	switch through := builder.Through(builder.PrecedingLevels(r.Job, need, s.Config()), by, b); {
 	case build.Squares != nil:
 		err = eachBlock(s.Config(), in.From, in.To, each)

@@ -8,10 +8,12 @@ import (
 	"github.com/paretopress/paretopress/evalworker/forecast"
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/internal/app/ui"
+	"github.com/paretopress/paretopress/internal/machine"
 )
 
 // Forecast measures how long a run will take here.
 func (rs *Resolver) Forecast(ctx context.Context, p RunPlan) (forecast.Forecast, error) {
+	defer machine.CollectLargeHeap() // The run loads the model again.
 	h := host.New(rs.Options())
 	defer func() { _ = h.Close() }() // opened for reading only
 	return forecast.MeasureIn(ctx, h, p.Job, p.Searched)
