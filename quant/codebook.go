@@ -88,6 +88,7 @@ func (q *codebookQuantizer) round(b *packed.CodebookBlock, i int, x []float64, c
 		return
 	}
 	x, v := x[:octet], q.importance[col:]
+	// Older Intel CPUs divide 32-bit integers faster than 64-bit ones.
 	scale := p.scaleOf(b.Scale, int(b.Scales[uint32(i*octet)/uint32(p.book.Sub)]))
 	if p.book.OffsetSpan == octet {
 		_, b.Signs[i] = p.roundSpan(x, v, scale)

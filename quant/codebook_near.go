@@ -18,10 +18,10 @@ func codebookPoints(t packed.GGMLType) *codebookIndex {
 
 func newPoints(book *packed.GGMLCodebook) *codebookIndex {
 	p := &codebookIndex{book: book}
-	for _, v := range book.Values {
-		p.values = append(p.values, float64(v))
+	p.values = p.table[:len(book.Values)]
+	for i, v := range book.Values {
+		p.values[i] = float64(v)
 	}
-	copy(p.table[:], p.values)
 	p.per = float64(len(p.values)-1) / (p.values[len(p.values)-1] - p.values[0])
 	for _, x := range book.Points {
 		p.coordinates = append(p.coordinates, float64(x))

@@ -98,8 +98,7 @@ func (t *integerTrials) search(s int, cover, minimum float64, x, v []float64) {
 	}
 }
 
-// try tries a scale with each minimum, if the type can store the scale. All calls of a search must
-// pass the same number of minima, which must divide maxErrors.
+// try tries a scale with each minimum, if the type can store the scale.
 func (t *integerTrials) try(scale int, minima ...int) {
 	if scale < t.f.scaleLow || scale > t.f.scaleTop {
 		return
@@ -107,10 +106,9 @@ func (t *integerTrials) try(scale int, minima ...int) {
 	g := newAffineScale(float32(t.d*float32(scale)), 0)
 	for _, minimum := range minima {
 		t.pairs[t.n], g.offset = [2]int{scale, minimum}, -float32(t.dmin*float32(minimum))
-		t.addScale(g)
-	}
-	if t.n == maxErrors {
-		t.flush()
+		if t.addScale(g); t.n == maxErrors {
+			t.flush()
+		}
 	}
 }
 

@@ -126,6 +126,7 @@ func (c *GGMLCodebook) Octet(dst *[8]float32, b *CodebookBlock, i int) {
 	} else {
 		copy(dst[:], c.Points[8*int(b.Codes[i]):])
 	}
+	// Older Intel CPUs divide 32-bit integers faster than 64-bit ones.
 	scale := float16.DecodeF16(b.Scale) * c.Unit * float32(2*int(b.Scales[uint32(8*i)/uint32(c.Sub)])+1)
 	if c.Offset != 0 {
 		offset := c.Offset * float32(1-2*int(b.Signs[i]))
