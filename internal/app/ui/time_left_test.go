@@ -37,8 +37,17 @@ func TestTimeLeftIsWithinFactorOfTwo(t *testing.T) {
 		status payload.Status
 		steps  []timedStep
 	}{
-		"Granite 3.1 1B-A400M": {
+		"Granite 3.1 1B-A400M on 16,384 tokens": {
 			quickRun(24, payload.Work{Window: 512, Calibration: 20480, Costs: 4096, Blocks: 16600, Head: 960}),
+			[]timedStep{
+				{phase: bank, activity: build, units: 25, seconds: 585},
+				{phase: bank, activity: workflows.ActivityMeasureCosts, units: 338, seconds: 100},
+				{phase: bank, activity: build, units: 25, seconds: 450, picked: 1},
+				{seconds: 85},
+			},
+		},
+		"Granite 3.1 1B-A400M on 8,192 tokens": {
+			quickRun(24, payload.Work{Window: 512, Calibration: 12288, Costs: 4096, Blocks: 16600, Head: 960}),
 			[]timedStep{
 				{phase: bank, activity: build, units: 25, seconds: 259},
 				{phase: bank, activity: workflows.ActivityMeasureCosts, units: 338, seconds: 118},
