@@ -114,13 +114,17 @@ func (w *Workbench) WriteFiles(ctx context.Context, in payload.WriteFilesInput, 
 		if err := durable.Write(filepath.Join(in.Folder, jobdir.Files), durable.EncodeJSON(written)); err != nil {
 			return out, fmt.Errorf("evalworker: %w", err)
 		}
-		if want.Trial, err = w.writeFile(ctx, job, ExportInput{Folder: in.Folder, Point: m.ID, Out: path}, report); err != nil {
+		made, err := w.writeFile(ctx, job, ExportInput{Folder: in.Folder, Point: m.ID, Out: path}, report)
+		if err != nil {
 			return out, err
 		}
+		want.Trial = made.Trial
 		if info, err := os.Stat(path); err == nil && !info.IsDir() {
 			want.Bytes = info.Size()
 		}
-		if want.SHA256, err = sumModel(in.Folder, f.Path, m.Delta != ""); err != nil {
+		if made.SHA256 != "" && made.Adapter == "" {
+			want.SHA256 = map[string]string{filepath.ToSlash(f.Path): made.SHA256}
+		} else if want.SHA256, err = sumModel(in.Folder, f.Path, m.Delta != ""); err != nil {
 			return out, fmt.Errorf("evalworker: %w", err)
 		}
 		written[f.Path] = want
@@ -176,21 +180,20 @@ func WroteBefore(path string, job jobs.Run) bool {
 
 // writeFile exports a point in the form that the runtime of the job loads. The numerics of the
 // check are the run's, since its model is loaded already.
-func (w *Workbench) writeFile(ctx context.Context, job jobs.Run, in ExportInput, report Reporter) (trial *writer.Trial, err error) {
+func (w *Workbench) writeFile(ctx context.Context, job jobs.Run, in ExportInput, report Reporter) (made ExportResult, err error) {
 	in.Format, in.Force, in.OfRun, in.MaxWindows, in.Numerics = job.Runtime().Format, true, true, score.CheckWindows, job.Numerics
 	in.Split = oneFile
 	if in.Format == FormatHuggingFace {
 		in.Runtime = job.Deployable
 	}
 	if in.Command, err = job.CommandLine(); err != nil {
-		return nil, err
+		return made, err
 	}
-	err = w.restoring(ctx, in.Folder, in.Point, report, func() error {
-		res, err := w.Export(ctx, in, report)
-		trial = res.Trial
+	err = w.restoring(ctx, in.Folder, in.Point, report, func() (err error) {
+		made, err = w.Export(ctx, in, report)
 		return err
 	})
-	return trial, err
+	return made, err
 }
 
 // oneFile is a limit for the parts of a GGUF file that no model reaches. A run refers to a model by

@@ -5,7 +5,10 @@ import (
 	"encoding/hex"
 	"fmt"
 	"path/filepath"
+	"runtime"
 	"sync"
+
+	"github.com/paretopress/paretopress/internal/workpool"
 )
 
 // Digest returns the SHA-256 of the model's content, in hexadecimal. For a GGUF file it is the
@@ -24,9 +27,13 @@ func (c *Checkpoint) sum() (string, error) {
 	if c.folder == nil && len(c.files) == 1 {
 		return c.files[0].sum(), nil
 	}
+	each := make([]string, len(c.files))
+	pool := workpool.NewPool(runtime.GOMAXPROCS(0))
+	defer pool.Close()
+	pool.Run(len(each), func(i int) { each[i] = c.files[i].sum() })
 	h := sha256.New()
-	for _, f := range c.files {
-		fmt.Fprintf(h, "%s  %s\n", f.sum(), filepath.Base(f.name))
+	for i, f := range c.files {
+		fmt.Fprintf(h, "%s  %s\n", each[i], filepath.Base(f.name))
 	}
 	return hex.EncodeToString(h.Sum(nil)), nil
 }

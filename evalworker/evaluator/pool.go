@@ -25,6 +25,7 @@ type Pool struct {
 	mu          sync.Mutex
 	idle        []*Slot // most recently used last
 	checkpoints map[string]*checkpoint
+	digests     map[string]string // from [Pool.KnowDigest], by reference
 	paths       map[string]string // local paths of models on the Hugging Face hub, by reference
 }
 
@@ -95,11 +96,20 @@ func (s *Slot) Computes() string {
 func NewPool(o Options) *Pool {
 	o = o.WithDefaults()
 	p := &Pool{free: make(chan struct{}, o.Slots), threads: max(1, o.Threads/o.Slots), cache: max(0, o.Cache/4*3) / int64(o.Slots), hub: o.Hub,
-		teachers: newTeachers(o.Teachers), loaders: o.Evaluators, checkpoints: map[string]*checkpoint{}, paths: map[string]string{}}
+		teachers: newTeachers(o.Teachers), loaders: o.Evaluators, checkpoints: map[string]*checkpoint{}, paths: map[string]string{},
+		digests: map[string]string{}}
 	for range o.Slots {
 		p.free <- struct{}{}
 	}
 	return p
+}
+
+// KnowDigest gives the pool the [model.Checkpoint.Digest] of a model that the caller has just
+// written, so that the pool need not compute it. The model must not change while the pool is open.
+func (p *Pool) KnowDigest(ref, digest string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.digests[ref] = digest
 }
 
 // Acquire waits for a free slot and returns it with the model of the key loaded. An empty digest
@@ -216,7 +226,10 @@ func (p *Pool) slot(key Key, path string, cache int64, student *model.Checkpoint
 	}
 	defer p.closeUnused(ck) // if it gets no slot
 	key.Digest = cmp.Or(key.Digest, ck.digest)
-	pinned, ok := ck.ForDigest(key.Digest)
+	pinned, ok := ck.Checkpoint, key.Digest == ck.digest
+	if !ok {
+		pinned, ok = ck.ForDigest(key.Digest)
+	}
 	if !ok {
 		return nil, fault.Mark(fault.ErrChanged, fmt.Errorf("model %s has SHA-256 %.12s, the run began with %.12s", key.Ref, ck.digest, key.Digest))
 	}
@@ -267,7 +280,10 @@ func (p *Pool) shared(ref, path string, listed bool) (*checkpoint, error) {
 	if err != nil {
 		return nil, fault.Mark(fault.ErrJob, err)
 	}
-	d, err := opened.Digest()
+	d := p.digests[ref]
+	if d == "" {
+		d, err = opened.Digest()
+	}
 	if err == nil {
 		err = opened.CheckUsed()
 	}

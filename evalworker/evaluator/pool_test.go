@@ -5,10 +5,24 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/model"
 )
+
+func TestKnownDigestIsNotComputedAgain(t *testing.T) {
+	ref, p := modeltest.Folder(t), NewPool(Options{})
+	t.Cleanup(p.Close)
+	p.KnowDigest(ref, "known")
+	s, err := p.Acquire(t.Context(), Key{Ref: ref})
+	require.NoError(t, err)
+	p.Release(s)
+	require.Equal(t, "known", s.Key.Digest)
+	_, err = p.Acquire(t.Context(), Key{Ref: ref, Digest: "another"})
+	require.ErrorIs(t, err, fault.ErrChanged)
+}
 
 // TestPool checks that no more models are loaded than there are slots.
 func TestPool(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 // a level are dense. b may be nil if no level needs a bank. Levels that are built from the model's
 // weights, on all threads of the slot, are cached until the next call.
 func (s *Slot) Variants(all []level.Assignment, b *bank.Bank) ([]model.Variant, error) {
+	s.verifyLevels(all, b)
 	used := map[string]model.Replacement{}
 	var builds []build
 	named := make([]map[string]string, len(all)) // key by unit
@@ -52,6 +53,26 @@ func (s *Slot) Variants(all []level.Assignment, b *bank.Bank) ([]model.Variant, 
 		}
 	}
 	return variants, nil
+}
+
+// verifyLevels makes the bank check the calibrated levels on all threads. It checks each level on
+// first use, which takes seconds per gigabyte, and reports any damage when the level is read.
+func (s *Slot) verifyLevels(all []level.Assignment, b *bank.Bank) {
+	if b == nil || s.Threads < 2 {
+		return
+	}
+	var stored [][2]string // unit and level
+	for _, levels := range all {
+		for unit, l := range levels.ExpandFor(s.Config()) {
+			if _, used := s.levels[unit+" "+l.String()]; l.Calibrated() && !used {
+				stored = append(stored, [2]string{unit, l.Weights().String()})
+			}
+		}
+	}
+	_ = Parallel(context.Background(), s.Threads, len(stored), func(i int) error { // It cannot fail.
+		b.Has(stored[i][0], stored[i][1])
+		return nil
+	})
 }
 
 // Variant is [Slot.Variants] for one assignment.

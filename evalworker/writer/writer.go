@@ -79,6 +79,7 @@ type Result struct {
 	Path     string    `json:"path"`                // of several files the first, which runtimes are given
 	Parts    []string  `json:"parts,omitempty"`     // all files of a GGUF model that was split
 	Bytes    int64     `json:"bytes"`               // without the adapter
+	SHA256   string    `json:"sha256,omitempty"`    // in hexadecimal, only for a GGUF model in one file
 	NLLCheck *NLLCheck `json:"nll_check,omitempty"` // nil if no weights were written
 	Trial    *Trial    `json:"trial,omitempty"`     // of a GGUF file in llama.cpp
 	Format   string    `json:"format"`
@@ -246,6 +247,7 @@ func Draft(ctx context.Context, x *Subject, in Input) error {
 // result describes an export that was written.
 func (in Input) result(made exported) Result {
 	out := Result{Path: in.Out, Bytes: made.bytes, AdapterBytes: made.adapterBytes, Format: in.Format, Card: in.card(), TensorTypes: in.TensorTypes, Rounded: made.rounded, Notes: made.notes, Trial: made.trial}
+	out.SHA256 = made.checksum()
 	if len(made.files) > 1 {
 		for _, name := range made.files {
 			out.Parts = append(out.Parts, filepath.Join(filepath.Dir(in.Out), name))
@@ -276,6 +278,14 @@ func exportedGGUF(res export.GGUFResult) exported {
 		out.modules[t.Unit] = t.Module
 	}
 	return out
+}
+
+// checksum returns the SHA-256 of a GGUF model in one file, and "" for any other export.
+func (e exported) checksum() string {
+	if len(e.digests) != 1 {
+		return ""
+	}
+	return e.digests[0]
 }
 
 // cardFiles lists the files of a GGUF model for its card.
@@ -480,6 +490,7 @@ func (x *Subject) readBack(ctx context.Context, path string, want float64, made 
 	}
 	m := evaluator.NewPool(evaluator.Options{Threads: x.Options.Threads, Cache: -1, Evaluators: x.Options.Evaluators})
 	defer m.Close()
+	m.KnowDigest(path, made.checksum())
 	s, err := m.Acquire(ctx, evaluator.Key{Ref: path, Numerics: x.Slot.Numerics(), Evaluator: x.Slot.Key.Evaluator})
 	if err != nil {
 		return check, fmt.Errorf("writer: the export cannot be read back: %w", err)

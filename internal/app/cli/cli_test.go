@@ -355,7 +355,11 @@ func TestExportContract(t *testing.T) {
 		t.Errorf("%v, %v", o, err)
 	}
 	hasKeys(t, o["nll_check"].(map[string]any), "evaluated", "exported", "relative", "tokens")
-	hasKeys(t, object(t, dataEnv(t), "model", "info", out), "digest")
+	info := object(t, dataEnv(t), "model", "info", out)
+	hasKeys(t, info, "digest")
+	if o["sha256"] != info["digest"] {
+		t.Errorf("export reports the checksum %v, but the file has %v", o["sha256"], info["digest"])
+	}
 }
 
 func TestDryRun(t *testing.T) {
