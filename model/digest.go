@@ -33,7 +33,7 @@ func (c *Checkpoint) sum() (string, error) {
 	pool.Run(len(each), func(i int) { each[i] = c.files[i].sum() })
 	h := sha256.New()
 	for i, f := range c.files {
-		fmt.Fprintf(h, "%s  %s\n", each[i], filepath.Base(f.name))
+		h.Write(fmt.Appendf(nil, "%s  %s\n", each[i], filepath.Base(f.name)))
 	}
 	return hex.EncodeToString(h.Sum(nil)), nil
 }
