@@ -31,6 +31,9 @@ type Options struct {
 	Context   int       // the long context in tokens, as far as model and text allow; 0: none
 	Task      task.Task // nil: none
 	Drafter   Drafter   // for models with a head for multi-token prediction; nil: heads are not checked
+	// SkipLongNoise leaves [Divergence.Noise] unmeasured at the long context, which saves a second
+	// pass of the original over that context. The verdict does not depend on it.
+	SkipLongNoise bool
 }
 
 // DefaultMaxKL is the KL divergence, in nats per token, above which a file is taken for damaged. It
@@ -204,7 +207,7 @@ func (m *Original) Run(ctx context.Context, rt evaluator.Runtime, ck *model.Chec
 	if m.chosen, err = m.choose(ctx, report); err != nil {
 		return err
 	}
-	m.noise, err = m.passages.teach(ctx, rt, counter(report, "tokens", m.passages.tokens(), "scoring the evaluation text"))
+	m.noise, err = m.passages.teach(ctx, rt, !m.options.SkipLongNoise, counter(report, "tokens", m.passages.tokens(), "scoring the evaluation text"))
 	return err
 }
 

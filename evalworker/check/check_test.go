@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/task"
@@ -414,6 +416,15 @@ func TestPassages(t *testing.T) {
 	if _, err := passagesOf(ck, name, 0); !errors.Is(err, fault.ErrJob) {
 		t.Errorf("a short text: %v", err)
 	}
+}
+
+func TestSkipLongNoiseChangesNothingElse(t *testing.T) {
+	original, file := checkpoint(t, template), checkpoint(t, template)
+	was, is := puppet{answer: sound}, puppet{answer: sound, kl: 0.02}
+	want := compared(t, original, file, was, is, Options{Context: 1024})
+	require.Positive(t, want.Long.Noise)
+	want.Long.Noise = 0
+	require.Equal(t, want, compared(t, original, file, was, is, Options{Context: 1024, SkipLongNoise: true}))
 }
 
 func TestRepeats(t *testing.T) {

@@ -96,15 +96,17 @@ func (p passages) tokens() (n int) {
 // noise is the runtime's own noise at both contexts, see [Divergence].
 type noise struct{ short, long float64 }
 
-// teach has the runtime keep the loaded model's predictions, and measures its noise on the last
-// passage of each length. step is called with the number of tokens of each passage that is done.
-func (p passages) teach(ctx context.Context, rt evaluator.Runtime, step func(tokens int)) (n noise, err error) {
+// teach has the runtime keep the loaded model's predictions. It measures the runtime's noise on the
+// last short passage, and on the long one if longNoise is set. step is called with the number of
+// tokens of each passage that is done.
+func (p passages) teach(ctx context.Context, rt evaluator.Runtime, longNoise bool, step func(tokens int)) (n noise, err error) {
 	for _, of := range []struct {
-		list  []evaluator.Passage
-		noise *float64
-	}{{p.short, &n.short}, {p.long, &n.long}} {
+		list     []evaluator.Passage
+		noise    *float64
+		measured bool
+	}{{p.short, &n.short, true}, {p.long, &n.long, longNoise}} {
 		for i, x := range of.list {
-			kl, err := rt.Teach(ctx, x, i == len(of.list)-1)
+			kl, err := rt.Teach(ctx, x, of.measured && i == len(of.list)-1)
 			if err != nil {
 				return n, fmt.Errorf("at a context of %d tokens: %w", len(x.Tokens), err)
 			}

@@ -87,7 +87,7 @@ func (m *Original) teachAgain(ctx context.Context, report payload.Reporter) (err
 		return err
 	}
 	step := counter(report, "tokens", m.passages.tokens(), "scoring the evaluation text")
-	m.noise, err = m.passages.teach(ctx, m.runtime, step)
+	m.noise, err = m.passages.teach(ctx, m.runtime, !m.options.SkipLongNoise, step)
 	m.untaught = err != nil
 	return err
 }

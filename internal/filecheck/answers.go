@@ -69,6 +69,8 @@ type Options struct {
 	MaxTokens                                        int
 	MaxKL                                            float64
 	Verbose                                          bool
+
+	skipLongNoise bool // See [check.Options].
 }
 
 // LongContext is the default of check's --context.
@@ -92,6 +94,7 @@ func (cf Options) options() (o check.Options, err error) {
 	if err := CheckEvaluator(cf.Evaluator); err != nil {
 		return o, err
 	}
+	o.SkipLongNoise = cf.skipLongNoise
 	if o.MaxTokens, o.MaxKL = cf.MaxTokens, cf.MaxKL; cf.Context != "0" {
 		if o.Context, err = jobs.ParseContext(cf.Context); err != nil {
 			return o, fault.BadSetting("context", "%w", err)

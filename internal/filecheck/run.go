@@ -101,6 +101,13 @@ func (c Checker) timeFiles(ctx context.Context, folder string, job jobs.Run, fil
 // minutes for so many, and hours for billions.
 const engineChecksUpTo = 500e6
 
+// HasChatTemplate reports whether a model has a chat template. A run checks the answers of no
+// other models.
+func HasChatTemplate(ck *model.Checkpoint) bool {
+	v, err := ck.Vocabulary()
+	return err == nil && (v.ChatTemplate != "" || len(v.ChatTemplates) > 0)
+}
+
 // checkAnswers checks the files of a run that have no check yet, if its model has a chat template
 // and that takes little time beside the run.
 func (c Checker) checkAnswers(ctx context.Context, folder string, job jobs.Run, files []front.File) {
@@ -116,10 +123,7 @@ func (c Checker) checkAnswers(ctx context.Context, folder string, job jobs.Run, 
 	}
 	original := job.Original()
 	ck, err := c.Open(ctx, original)
-	if err != nil {
-		return
-	}
-	if v, err := ck.Vocabulary(); err != nil || v.ChatTemplate == "" && len(v.ChatTemplates) == 0 {
+	if err != nil || !HasChatTemplate(ck) {
 		return
 	}
 	_, noLlama := library.Find(c.llama().Folder, c.llama().Getenv)
@@ -128,7 +132,7 @@ func (c Checker) checkAnswers(ctx context.Context, folder string, job jobs.Run, 
 			"use paretopress check to check them")
 		return
 	}
-	r, err := c.CheckFiles(ctx, paths, Options{Teacher: original, Context: LongContext})
+	r, err := c.CheckFiles(ctx, paths, Options{Teacher: original, Context: LongContext, skipLongNoise: true})
 	if err != nil {
 		c.Say("warning the answers were not checked: %s", fault.OneLine(err))
 		return

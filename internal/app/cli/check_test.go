@@ -34,8 +34,15 @@ func TestChecked(t *testing.T) {
 	}
 
 	args := []string{"run", original, "--text", text, "--seq-len", "64", "--bpw", "7", "--types", "q8_0,q4_0", "--budget", "256", "--out", run}
+	const announced = "these times exclude the final check"
+	for flag, want := range map[string]bool{"--no-check=false": true, "--no-check": false, "--quick": false} {
+		r := call(t, env, append(args, "--dry-run", flag)...)
+		if r.code != exitOK || strings.Contains(r.out, announced) != want {
+			t.Errorf("a dry run with %s printed:\n%s%s", flag, r.out, r.err)
+		}
+	}
 	r := call(t, env, args...)
-	has(r, exitOK, "\nquality ", "the original (KL ", "; it answers ", "\nstart   llama-server -m "+run, "ollama create", "lms import")
+	has(r, exitOK, announced, "\nquality ", "the original (KL ", "; it answers ", "\nstart   llama-server -m "+run, "ollama create", "lms import")
 	if lines := strings.Count(r.out, "\n"); lines != 8 {
 		t.Errorf("the run ends with %d lines:\n%s", lines, r.out)
 	}

@@ -66,6 +66,9 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 	if note := TextNote(f.Text); note != "" {
 		rs.Say("note    %s", note)
 	}
+	if note := CheckNote(p, ck); note != "" {
+		rs.Say("note    %s", note)
+	}
 	rs.Say("disk    %s", DiskText(f))
 	if note := TimeNote(p.Job.Time, f); note != "" {
 		rs.Say("note    %s", note)

@@ -8,7 +8,9 @@ import (
 	"github.com/paretopress/paretopress/evalworker/forecast"
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/internal/app/ui"
+	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/internal/machine"
+	"github.com/paretopress/paretopress/model"
 )
 
 // Forecast measures how long a run will take here.
@@ -58,6 +60,16 @@ func TextNote(text time.Duration) string {
 	}
 	return fmt.Sprintf("about %s of that time is spent generating calibration data; to skip this step, "+
 		"pass --text FILE with text that is typical of your use", ui.About(text))
+}
+
+// CheckNote says that the forecast omits the final check, or returns "" if a run of the model has
+// none. The check's time depends on the llama.cpp build and on the length of the model's answers.
+func CheckNote(p RunPlan, ck *model.Checkpoint) string {
+	if !p.Check || p.Quick || len(p.Job.Files()) == 0 || !p.Job.Runtime().Presets || !filecheck.HasChatTemplate(ck) {
+		return ""
+	}
+	return "these times exclude the final check of the model's answers, which can take as long as the " +
+		"initial result or longer; --no-check skips it"
 }
 
 // DiskText formats the disk space of a forecast.

@@ -141,6 +141,9 @@ func (pr *Printer) DryRun(ctx context.Context, p resolve.RunPlan, beside BesideJ
 	if note := resolve.TextNote(e.Text); note != "" {
 		pr.Printf("# note    %s\n", note)
 	}
+	if note := resolve.CheckNote(p, ck); note != "" {
+		pr.Printf("# note    %s\n", note)
+	}
 	if p.Job.Heal != "" {
 		point, others := p.Job.HealTokens()
 		pr.Printf("# heal    %s training tokens for each healed model", ui.Count(point))

@@ -201,13 +201,28 @@ func busy(st payload.Status, activity string) bool {
 // moves.
 func (p *Progress) drawCheck(st payload.Status, trouble string) {
 	if _, counted := partOf(st.Pending); trouble != "" || progressNote(st.Pending) != "" {
-		does := map[string]string{"speed": "measuring speed", "original": "prompting the original model"}[progressNote(st.Pending)]
-		p.Report(checking, "", 0, 0, cmp.Or(trouble, cmp.Or(does, "prompting the compressed model")+counted+" (--no-check skips this)"))
+		p.Report(checking, "", 0, 0, cmp.Or(trouble, checkStep(progressNote(st.Pending))+counted+" (--no-check skips this)"))
 	}
 	if st.Phase == payload.PhaseDone {
 		p.Finish(checking, "")
 		p.sayOnce(st.Checked.Notes)
 	}
+}
+
+// checkStep describes a step of the final check, given the note of its activity. While a model
+// answers the prompts, that note is only the model's label.
+func checkStep(note string) string {
+	switch {
+	case note == "speed":
+		return "measuring speed"
+	case note == "removed tokens":
+		return "measuring the probability of the removed tokens"
+	case note == "original":
+		return "prompting the original model"
+	case strings.HasPrefix(note, "check"):
+		return "prompting the compressed model"
+	}
+	return note
 }
 
 // fileStage returns where a run is on the way to its first file: the stage, the part of it that is

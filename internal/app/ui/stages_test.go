@@ -83,3 +83,20 @@ func TestBarsOfRun(t *testing.T) {
 		t.Log(out.String())
 	}
 }
+
+func TestFinalCheckNamesItsStep(t *testing.T) {
+	for note, want := range map[string]string{
+		"original":                    "prompting the original model, 1 of 2",
+		"check 2":                     "prompting the compressed model, 1 of 2",
+		"scoring the evaluation text": "scoring the evaluation text, 1 of 2",
+	} {
+		var out bytes.Buffer
+		p := &Progress{out: &out, tasks: map[string]*task{}, now: time.Now}
+		st := at(payload.Status{}, payload.PhaseCheck, workflows.ActivityCheckFiles, 1, 2, "tokens")
+		st.Pending[0].Progress.Note = note
+		p.Show(st)
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the progress line is %q, want %q in it", &out, want)
+		}
+	}
+}
