@@ -35,14 +35,18 @@ func threadSpeed() float64 {
 	for i := range w.Data {
 		w.Data[i] = 1
 	}
+	// Each sample is much shorter than the scheduler's time slice, so most are not interrupted.
+	const parts = 8
+	panels := w.Panels() / parts
 	var times []time.Duration
 	for began := time.Now(); times == nil || time.Since(began) < long; {
+		first := len(times) % parts * panels
 		elapsed := machine.Stopwatch()
-		kernel.MatMul(c, stride, a, stride, rows, w, 0, w.Panels(), false)
+		kernel.MatMul(c, stride, a, stride, rows, w, first, first+panels, false)
 		times = append(times, elapsed())
 	}
 	slices.Sort(times) // the median leaves out other work, and the moments when a thread was alone
-	return 2 * rows * n * n / times[len(times)/2].Seconds()
+	return 2 * rows * n * n / parts / times[len(times)/2].Seconds()
 }
 
 // WeightTime measures the seconds that one thread needs to quantize a weight, for a file with so
