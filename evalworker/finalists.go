@@ -52,7 +52,7 @@ func (w *Workbench) Finalists(ctx context.Context, in payload.FinalistsInput, re
 		}
 		from += n
 	}
-	out.Work, err = w.workOfGroups(r, trials, out.Groups())
+	out.Work, err = w.workOfGroups(r, out.Groups())
 	return out, err
 }
 

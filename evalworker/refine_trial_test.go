@@ -139,6 +139,13 @@ func TestForcedRefinementAfterTrial(t *testing.T) {
 			require.LessOrEqual(t, p.Done, progress[i+1].Done, "after %s", p.Note)
 		}
 	})
+	t.Run("counts the pass through the trial's blocks as progress", func(t *testing.T) {
+		done := map[string]int64{}
+		for _, p := range progress {
+			done[p.Note] = p.Done
+		}
+		require.Greater(t, done["block 2 of 11"], done["block 1 of 11"])
+	})
 	t.Run("can be rebuilt in one go", func(t *testing.T) {
 		require.NotNil(t, bestOf(t, folder).Refined)
 		want := fileOf(t, folder)

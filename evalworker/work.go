@@ -1,10 +1,12 @@
 package evalworker
 
 import (
+	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/evalworker/rundir"
+	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
@@ -35,7 +37,33 @@ func workOf(r *rundir.Run, c model.Config) payload.Work {
 		w.Costs = 2 * price.SampleWindows * w.Window // forward and backward
 	}
 	w.Finalists = results.TokenBudget(job, r.Space, len(p.Calibration), 0)
+	// A finished run that is resumed keeps the scores of its baselines, and measures only its new files.
+	// This comes last, because reading the ask adds the presets' levels to r.Space.
+	if ask, err := r.ReadAsk(jobdir.Final); err == nil && len(ask.Trials) > 0 && unscoredWindows(r, ask, ask.Trials) == 0 {
+		w.Finalists = int64(max(1, len(job.Files()))*len(ask.Trials[0].Windows)) * w.Window
+	}
 	return w
+}
+
+// unscoredWindows returns the total number of windows of those trials of an ask that have no score.
+// A score that cannot be read counts as missing; the evaluation reports the error.
+func unscoredWindows(r *rundir.Run, ask rundir.Ask, trials []search.Trial) (n int) {
+	part, err := r.Windows(ask.Part)
+	for _, t := range trials {
+		if err != nil || !hasScore(r, ask, t, part) {
+			n += len(t.Windows)
+		}
+	}
+	return n
+}
+
+func hasScore(r *rundir.Run, ask rundir.Ask, t search.Trial, part corpus.Windows) bool {
+	_, digest, err := r.IdentifyIn(ask, t, part)
+	if err != nil {
+		return false
+	}
+	_, ok, err := r.ReadScore(digest)
+	return err == nil && ok
 }
 
 // sampledParameters estimates how many parameters are quantized to find the KL costs of all levels.
@@ -49,18 +77,20 @@ func sampledParameters(s *search.Space, c model.Config) (n int64) {
 
 // workOfGroups returns the work of each group of finalists. A level counts for the first group that
 // needs it.
-func (w *Workbench) workOfGroups(r *rundir.Run, trials []search.Trial, groups []payload.FinalistsGroup) ([]payload.GroupWork, error) {
+func (w *Workbench) workOfGroups(r *rundir.Run, groups []payload.FinalistsGroup) ([]payload.GroupWork, error) {
+	ask, err := r.ReadAsk(jobdir.Final)
+	if err != nil {
+		return nil, err
+	}
 	work := make([]payload.GroupWork, len(groups))
 	built := 0.0
 	for i, g := range groups {
 		from, to := g.Candidates[0], g.Candidates[1]
-		for _, t := range trials[from:to] {
-			work[i].Windows += len(t.Windows)
-		}
+		work[i].Windows = unscoredWindows(r, ask, ask.Trials[from:to])
 		if len(g.Build) == 0 {
 			continue
 		}
-		missing, err := w.missingModels(r, trials[:to])
+		missing, err := w.missingModels(r, ask.Trials[:to])
 		if err != nil {
 			return nil, err
 		}

@@ -24,10 +24,19 @@ type streams struct {
 
 var checksums = crc32.MakeTable(crc32.Castagnoli)
 
+// savedStates is the name of the file that [streams.save] writes.
+const savedStates = "states"
+
+// hasSavedStates reports whether a directory has saved states, without verifying them.
+func hasSavedStates(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, savedStates))
+	return err == nil
+}
+
 // openStreams returns the states before a block that is not after the given one: those that were
 // saved in a folder if they are sound, or else none, for block 0.
 func openStreams(dir string, latest int, bytes int64) (s *streams, block int, err error) {
-	s = &streams{saved: filepath.Join(dir, "states"), bytes: bytes}
+	s = &streams{saved: filepath.Join(dir, savedStates), bytes: bytes}
 	if err = os.MkdirAll(dir, 0o755); err == nil {
 		err = durable.Sweep(dir, 0)
 	}

@@ -90,7 +90,10 @@ func (r *refiner) run(ctx context.Context, enough func() bool) (complete bool, e
 	for next < r.end && len(r.lacking(next)) == 0 {
 		next++
 	}
-	r.meter.done[stepBlocks] = sum(r.work[:next])
+	// Without saved hidden states, the finished blocks must be computed again, which is work too.
+	if next == r.end || hasSavedStates(r.statesDir()) {
+		r.meter.done[stepBlocks] = sum(r.work[:next])
+	}
 	if next == r.end {
 		r.meter.done[stepGradients] = r.meter.total[stepGradients]
 		return true, nil
@@ -170,9 +173,14 @@ func (r *refiner) variant() (model.Variant, error) {
 	return r.Slot.Variant(levels, r.Into)
 }
 
+// statesDir returns the directory in which the hidden states are saved after each block.
+func (r *refiner) statesDir() string {
+	return filepath.Join(r.Scratch, r.Into.Header().ID()[:16])
+}
+
 // walk refines the blocks from next on. It begins where the stored hidden states are.
 func (r *refiner) walk(ctx context.Context, gradients *bank.Bank, next int, enough func() bool) (complete bool, err error) {
-	s, block, err := openStreams(filepath.Join(r.Scratch, r.Into.Header().ID()[:16]), next, evaluator.StreamBytes(r.config, int64(tokensOf(r.Windows))))
+	s, block, err := openStreams(r.statesDir(), next, evaluator.StreamBytes(r.config, int64(tokensOf(r.Windows))))
 	if err != nil {
 		return false, err
 	}
