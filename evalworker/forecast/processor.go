@@ -10,7 +10,21 @@ import (
 	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/level"
+	"github.com/paretopress/paretopress/model"
 )
+
+// TimeCPU returns w with the Speed and WeightTime of this machine.
+//
+// A shared server can be much slower for seconds at a time. TimeCPU therefore keeps the best of
+// several measurements, for a thousandth of the forecast time or at most five seconds.
+func TimeCPU(c model.Config, w Work) Work {
+	began, bits := time.Now(), 8*float64(w.Size)/float64(c.Parameters())
+	w.Speed, w.WeightTime = ProductSpeed(), WeightTime(bits)
+	for time.Since(began) < min(Ahead(c, w).Levels/1000, 5*time.Second) {
+		w.Speed, w.WeightTime = max(w.Speed, ProductSpeed()), min(w.WeightTime, WeightTime(bits))
+	}
+	return w
+}
 
 // ProductSpeed measures how many operations a thread does in a second when all threads multiply
 // matrices in float32, in a fifth of a second. Two threads of one core do little more than one.

@@ -66,8 +66,7 @@ func (rs *Resolver) Outlook(job jobs.Run, c model.Config) forecast.Outlook {
 	w := forecast.WorkOf(job, c)
 	w.Threads = rs.ThreadCount()
 	if job.Method == jobs.MethodGuided && job.Quantizes() && job.Deployable != "" { // others build all levels first
-		w.Speed = forecast.ProductSpeed()
-		w.WeightTime = forecast.WeightTime(8 * float64(w.Size) / float64(c.Parameters()))
+		w = forecast.TimeCPU(c, w)
 	}
 	return forecast.Ahead(c, w)
 }
