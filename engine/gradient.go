@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/kernel"
@@ -85,7 +86,9 @@ type backward struct {
 	dense  []float32 // rows of a streamed gradient
 	thin   thinProduct
 	inputs []*panels // inputs of a module, transposed, for each segment
-	sample sampleLayout
+	// expertInputs holds a *[]*panels like inputs for each expert that is being processed.
+	expertInputs sync.Pool
+	sample       sampleLayout
 
 	rounding operand // errors of the rounded inputs of a module
 

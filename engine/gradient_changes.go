@@ -188,7 +188,7 @@ const changeSize = 1 << 14
 // segmentChanges adds the changes of the levels of a matrix, some rows at a time.
 func (o outer) segmentChanges(m *Model, segments []segment, base model.Weights, levels []model.Weights, out []Change) {
 	rowCount, cols := base.Shape()
-	inputs := m.segmentInputs(o.x, segments)
+	inputs := m.segmentInputs(&m.back.inputs, o.x, segments)
 	squares := o.x.squares(m)
 	each := min(max(changeSize/cols, 4), panelRows)
 	tasks := ceil(rowCount, each) / each
@@ -237,15 +237,16 @@ func (o outer) segmentChanges(m *Model, segments []segment, base model.Weights, 
 }
 
 // segmentInputs returns the transpose of each segment of x as the right operand of a product.
-func (m *Model) segmentInputs(x *operand, segments []segment) []*panels {
-	g := m.back
-	g.inputs = append(g.inputs, make([]*panels, max(0, len(segments)-len(g.inputs)))...)
+// It reuses the memory of buffer.
+func (m *Model) segmentInputs(buffer *[]*panels, x *operand, segments []segment) []*panels {
+	*buffer = append(*buffer, make([]*panels, max(0, len(segments)-len(*buffer)))...)
+	inputs := (*buffer)[:len(segments)]
 	m.pool.Run(len(segments), func(i int) {
 		at := segments[i]
-		g.inputs[i] = m.reshape(g.inputs[i], x.cols, at.n)
-		g.inputs[i].packTransposed(0, x.data[at.first*x.ld:], x.ld, at.n)
+		inputs[i] = m.reshape(inputs[i], x.cols, at.n)
+		inputs[i].packTransposed(0, x.data[at.first*x.ld:], x.ld, at.n)
 	})
-	return g.inputs[:len(segments)]
+	return inputs
 }
 
 // squares returns the sums of the squares of each column.

@@ -57,15 +57,15 @@ type rowSegmented interface {
 }
 
 func (o outer) rowChanges(m *Model, rows []int, base model.Weights, levels []model.Weights, out []RowChange) {
-	o.rowSegments(m, m.back.segments(nil), rows, 0, base, levels, out)
+	o.rowSegments(m, &m.back.inputs, m.back.segments(nil), rows, 0, base, levels, out)
 }
 
 // rowSegments adds the changes of rows of the gradient. They are those from row first on of base,
-// the levels and out.
-func (o outer) rowSegments(m *Model, segments []segment, rows []int, first int, base model.Weights, levels []model.Weights, out []RowChange) {
+// the levels and out. Concurrent calls need different buffers.
+func (o outer) rowSegments(m *Model, buffer *[]*panels, segments []segment, rows []int, first int, base model.Weights, levels []model.Weights, out []RowChange) {
 	all, cols := base.Shape()
 	count := len(out[0].Segments) / all
-	inputs := m.segmentInputs(o.x, segments)
+	inputs := m.segmentInputs(buffer, o.x, segments)
 	squares := make([]float64, cols)
 	if _, forInputs := base.(zeroWeights); !forInputs { // [Product.InputCost] reads only the segments.
 		squares = o.x.squares(m)
@@ -119,7 +119,7 @@ func (h *headBackward) rowChanges(m *Model, rows []int, base model.Weights, leve
 			local = append(local, r-from)
 		}
 		h.tokenGrads(from, words)
-		outer{&h.logitGrads, &h.hidden}.rowSegments(m, segments, local, first, base, levels, out)
+		outer{&h.logitGrads, &h.hidden}.rowSegments(m, &m.back.inputs, segments, local, first, base, levels, out)
 		first += len(local)
 	}
 }

@@ -71,10 +71,22 @@ func (s stacked) changes(m *Model, base model.Weights, levels []model.Weights, o
 	}
 }
 
+// rowChanges gives each expert to one thread, because an expert has too few sampled rows to share.
 func (s stacked) rowChanges(m *Model, rows []int, base model.Weights, levels []model.Weights, out []RowChange) {
+	var tasks []func(buffer *[]*panels)
 	byExpert(rows, s.dy.cols, func(e, at int, local []int) {
 		if o, reached := s.of(e); reached {
-			o.rowSegments(m, s.segments(m, e), local, at, base, levels, out)
+			tasks = append(tasks, func(buffer *[]*panels) {
+				o.rowSegments(m, buffer, s.segments(m, e), local, at, base, levels, out)
+			})
 		}
+	})
+	m.pool.Run(len(tasks), func(i int) {
+		buffer, ok := m.back.expertInputs.Get().(*[]*panels)
+		if !ok {
+			buffer = new([]*panels)
+		}
+		defer m.back.expertInputs.Put(buffer)
+		tasks[i](buffer)
 	})
 }

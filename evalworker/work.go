@@ -109,13 +109,6 @@ func (w *Workbench) missingModels(r *rundir.Run, trials []search.Trial) (float64
 	if err != nil {
 		return 0, err
 	}
-	missing := 0
-	for module, levels := range need {
-		for _, l := range levels {
-			if !b.Has(module, l.String()) {
-				missing++
-			}
-		}
-	}
+	missing := len(evaluator.MissingLevels(w.host.Options.Threads, b, need))
 	return float64(missing) / float64(max(1, len(need))), nil
 }

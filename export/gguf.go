@@ -7,10 +7,12 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"io/fs"
 	"os"
 	"slices"
+	"sync"
 
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/model"
@@ -123,7 +125,7 @@ func (f *file) create(path string, progress func(done, total int64) error) (GGUF
 	}
 	digest := sha256.New()
 	err := durable.Create(path, func(w io.Writer) (err error) {
-		res.Rounded, err = f.write(io.MultiWriter(w, digest), progress)
+		res.Rounded, err = f.write(hashingWriter{w, digest}, progress)
 		return err
 	})
 	if errors.Is(err, fs.ErrExist) {
@@ -138,6 +140,19 @@ func (f *file) create(path string, progress func(done, total int64) error) (GGUF
 	}
 	res.Notes = f.notes(len(res.Rounded))
 	return res, nil
+}
+
+// hashingWriter hashes data on a second thread while it writes the data.
+type hashingWriter struct {
+	w      io.Writer
+	digest hash.Hash
+}
+
+func (h hashingWriter) Write(p []byte) (int, error) {
+	var hashing sync.WaitGroup
+	defer hashing.Wait()
+	hashing.Go(func() { h.digest.Write(p) })
+	return h.w.Write(p)
 }
 
 // noPictures is a note about files of models that also read pictures.

@@ -3,6 +3,7 @@ package evaluator
 import (
 	"context"
 	"maps"
+	"slices"
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -61,18 +62,31 @@ func (s *Slot) verifyLevels(all []level.Assignment, b *bank.Bank) {
 	if b == nil || s.Threads < 2 {
 		return
 	}
-	var stored [][2]string // unit and level
+	need := map[string][]level.Level{}
 	for _, levels := range all {
 		for unit, l := range levels.ExpandFor(s.Config()) {
 			if _, used := s.levels[unit+" "+l.String()]; l.Calibrated() && !used {
-				stored = append(stored, [2]string{unit, l.Weights().String()})
+				need[unit] = append(need[unit], l.Weights())
 			}
 		}
 	}
-	_ = Parallel(context.Background(), s.Threads, len(stored), func(i int) error { // It cannot fail.
-		b.Has(stored[i][0], stored[i][1])
+	MissingLevels(s.Threads, b, need)
+}
+
+// MissingLevels returns the name of the unit for each needed level that a bank lacks, sorted. It
+// uses several threads, because the bank verifies the checksum of a level on first use.
+func MissingLevels(threads int, b *bank.Bank, need map[string][]level.Level) []string {
+	units := slices.Sorted(maps.Keys(need))
+	missing := make([][]string, len(units))
+	_ = Parallel(context.Background(), max(1, threads), len(units), func(i int) error { // It cannot fail.
+		for _, l := range need[units[i]] {
+			if !b.Has(units[i], l.String()) {
+				missing[i] = append(missing[i], units[i])
+			}
+		}
 		return nil
 	})
+	return slices.Concat(missing...)
 }
 
 // Variant is [Slot.Variants] for one assignment.

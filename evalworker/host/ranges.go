@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/level"
@@ -55,12 +56,8 @@ func (h *Host) BlocksFor(r *rundir.Run, trials []search.Trial) ([][2]int, error)
 		return nil, err
 	}
 	blocks := map[int]bool{}
-	for module, levels := range need {
-		for _, l := range levels {
-			if !b.Has(module, l.String()) {
-				blocks[r.BlockOf(module)] = true
-			}
-		}
+	for _, module := range evaluator.MissingLevels(h.Options.Threads, b, need) {
+		blocks[r.BlockOf(module)] = true
 	}
 	return Ranges(slices.Sorted(maps.Keys(blocks)), h.Workers(r)), nil
 }
