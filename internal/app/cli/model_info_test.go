@@ -13,6 +13,7 @@ import (
 // say so in a line.
 func TestUnknownFamily(t *testing.T) {
 	env, dir := dataEnv(t), t.TempDir()
+	env["PARETOPRESS_LLAMA"] = t.TempDir() // An installed llama.cpp would evaluate the model.
 	model, text, levels, out := filepath.Join(dir, "m.gguf"), filepath.Join(dir, "text.txt"), filepath.Join(dir, "levels"), filepath.Join(dir, "out.gguf")
 	for name, data := range map[string][]byte{model: modeltest.Mixture().Bytes(), text: modeltest.Prose(4000), levels: []byte(".*=q4_K\n")} {
 		if err := os.WriteFile(name, data, 0o644); err != nil {
