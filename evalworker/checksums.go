@@ -56,6 +56,15 @@ func recordOf(folder, name string) writtenFile {
 	return written[name]
 }
 
+// fastestSums returns the checksums that are fastest to verify for the files of the named model.
+func (f writtenFile) fastestSums(name string) map[string]string {
+	sums := maps.Clone(f.SHA256)
+	if sums != nil && f.CRC != "" {
+		sums[name] = f.CRC
+	}
+	return sums
+}
+
 // Checksum returns the SHA-256, in hexadecimal, with which a run wrote the model of this name in
 // its directory. If the run recorded none, the model is read. The checksum of a directory is that
 // of the lines "SHA256  NAME\n" of its files, sorted by name, without README.md and hidden files.
@@ -85,12 +94,12 @@ func verify(folder, name string) error {
 		return nil
 	}
 	intact := record.Bytes == 0 || info.Size() == record.Bytes
-	for part, want := range record.SHA256 {
-		got, err := outfile.Sum(filepath.Join(folder, filepath.FromSlash(part)))
+	for part, want := range record.fastestSums(name) {
+		same, err := outfile.Matches(filepath.Join(folder, filepath.FromSlash(part)), want)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		intact = intact && got == want
+		intact = intact && same
 	}
 	// A worker may have written a better model while this one was read.
 	if intact || !maps.Equal(record.SHA256, recordOf(folder, name).SHA256) {

@@ -19,6 +19,7 @@ import (
 	"github.com/paretopress/paretopress/internal/filecheck"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/outfile"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -34,6 +35,8 @@ type writtenFile struct {
 	Bytes int64 `json:"bytes,omitempty"`
 	// SHA256 has the checksums from sumModel. It is nil in runs of earlier versions.
 	SHA256 map[string]string `json:"sha256,omitempty"`
+	// CRC is the [outfile.CRC] of a GGUF file. It is empty in runs of earlier versions.
+	CRC string `json:"crc,omitempty"`
 	// Trial says how a GGUF file did in llama.cpp; nil in runs of earlier versions.
 	Trial *writer.Trial `json:"trial,omitempty"`
 }
@@ -121,6 +124,9 @@ func (w *Workbench) WriteFiles(ctx context.Context, in payload.WriteFilesInput, 
 		want.Trial = made.Trial
 		if info, err := os.Stat(path); err == nil && !info.IsDir() {
 			want.Bytes = info.Size()
+			if want.CRC, err = outfile.CRC(path); err != nil {
+				return out, fmt.Errorf("evalworker: %w", err)
+			}
 		}
 		if made.SHA256 != "" && made.Adapter == "" {
 			want.SHA256 = map[string]string{filepath.ToSlash(f.Path): made.SHA256}

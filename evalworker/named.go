@@ -95,7 +95,7 @@ func Deliver(folder string, f front.Front, named string) (paths []string, err er
 			continue
 		}
 		to := NamedPath(named, file.Size, len(f.Files))
-		err := copyModel(path, to, recordOf(folder, file.Path).SHA256)
+		err := copyModel(path, to, recordOf(folder, file.Path).fastestSums(file.Path))
 		if errors.Is(err, outfile.ErrMismatch) {
 			return nil, errDamaged(path)
 		}

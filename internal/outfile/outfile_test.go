@@ -31,3 +31,24 @@ func TestCopyRefusesDamagedSource(t *testing.T) {
 	require.ErrorIs(t, Copy(from, to, "another checksum"), ErrMismatch)
 	require.NoFileExists(t, to)
 }
+
+// Runs of earlier versions recorded only the SHA-256, so both kinds of checksum must work.
+func TestChecksumsDetectDamage(t *testing.T) {
+	for want, sum := range map[string]func(string) (string, error){
+		"crc32c:e3069283": CRC,
+		"15e2b0d3c33891ebb0f1ef609ec419420c20e320ce94c65fbc8c3312448eb225": Sum,
+	} {
+		from, to := filepath.Join(t.TempDir(), "from"), filepath.Join(t.TempDir(), "to")
+		require.NoError(t, os.WriteFile(from, []byte("123456789"), 0o644))
+		got, err := sum(from)
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+
+		require.NoError(t, os.WriteFile(to, []byte("123456788"), 0o644))
+		require.ErrorIs(t, Copy(to, to+".copy", want), ErrMismatch)
+		require.NoError(t, Copy(from, to, want))
+		repaired, err := Matches(to, want)
+		require.NoError(t, err)
+		require.True(t, repaired)
+	}
+}
