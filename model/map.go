@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/paretopress/paretopress/internal/blobsum"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/machine"
 )
@@ -69,5 +70,8 @@ func mapFile(path string) (*file, error) {
 		return nil, errors.Join(err, free())
 	}
 	id := fmt.Sprintf("%s\x00%d\x00%d", abs, size, info.ModTime().UnixNano())
+	if sum := blobsum.Lookup(abs, info); sum != "" {
+		sums.Store(id, sum)
+	}
 	return &file{name: path, data: data, id: id, free: free}, nil
 }

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/paretopress/paretopress/internal/blobsum"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/machine"
 )
@@ -179,7 +180,11 @@ func (f *fetch) download(ctx context.Context, commit string, b blob) error {
 			_ = os.Remove(p.Name())
 			return fmt.Errorf("the file from %s has hash %.12s, want %.12s: it was removed; try again later", f.host, got, b.etag)
 		}
-		return explainFullDisk(durable.Finish(p.File, b.path), b)
+		err = durable.Finish(p.File, b.path)
+		if err == nil && p.namedBySHA256() {
+			blobsum.Record(b.path)
+		}
+		return explainFullDisk(err, b)
 	}
 }
 

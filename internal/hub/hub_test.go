@@ -168,7 +168,7 @@ func TestFetch(t *testing.T) {
 	}
 	files := smallModel()
 	wanted := []string{"README.md", "config.json", "generation_config.json", "model.safetensors", "tokenizer.json", "tokenizer_config.json"}
-	want := []string{"refs/main"}
+	want := []string{"refs/main", ".paretopress-verified/" + hubtest.Tag("model.safetensors", files["model.safetensors"])}
 	var bytes int64
 	for _, name := range wanted {
 		want = append(want, "blobs/"+hubtest.Tag(name, files[name]), "snapshots/"+commit+"/"+name)

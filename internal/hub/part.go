@@ -105,6 +105,11 @@ func (p *part) sum() (sum string) {
 	return sum
 }
 
+// namedBySHA256 reports whether the blob's name is the SHA-256 of the file, and not a Git hash.
+func (p *part) namedBySHA256() bool {
+	return len(p.hashes) > 0 && p.hashes[0].Size() == sha256.Size && hex.EncodeToString(p.hashes[0].Sum(nil)) == p.b.etag
+}
+
 // length parses a number of bytes.
 func length(s string) (int64, bool) {
 	n, err := strconv.ParseInt(s, 10, 64)
