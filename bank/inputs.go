@@ -19,6 +19,7 @@ import (
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/internal/packed"
+	"github.com/paretopress/paretopress/internal/workpool"
 )
 
 // Inputs are the statistics of the input that some modules share, from which levels are built: the
@@ -223,21 +224,37 @@ func (e *EncodedInputs) Decode(threads int) []Inputs {
 	all, data := slices.Clone(e.inputs), e.data
 	for k := range all {
 		in := &all[k]
-		n := in.Cols
-		for range in.Experts {
-			sums := make([]float32, n)
-			packed.F32.Decode(sums, data)
-			data = data[4*n:]
-			if in.ByExpert = append(in.ByExpert, sums); in.HasOwn {
-				sums, data = in.readSum(threads, data)
-				in.Own = append(in.Own, sums)
-			}
-		}
+		data = in.readExperts(threads, data)
 		if !in.NoSum {
 			in.Sum, data = in.readSum(threads, data)
 		}
 	}
 	return all
+}
+
+// readExperts reads the sums of the experts from the start of data, and returns the rest. Their
+// matrices are small, so each thread takes whole experts.
+func (in *Inputs) readExperts(threads int, data []byte) []byte {
+	count := len(in.Experts)
+	if count == 0 {
+		return data
+	}
+	if in.ByExpert = make([][]float32, count); in.HasOwn {
+		in.Own = make([][]float32, count)
+	}
+	one := *in
+	one.Experts, one.NoSum = in.Experts[:1], true
+	size := int(one.Bytes())
+	pool := workpool.NewPool(max(1, threads))
+	defer pool.Close()
+	pool.Run(count, func(e int) {
+		in.ByExpert[e] = make([]float32, in.Cols)
+		packed.F32.Decode(in.ByExpert[e], data[e*size:])
+		if in.HasOwn {
+			in.Own[e], _ = in.readSum(1, data[e*size+4*in.Cols:])
+		}
+	})
+	return data[count*size:]
 }
 
 // maxInputs bounds the number of columns of a matrix, so that its square does not overflow.

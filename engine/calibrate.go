@@ -239,9 +239,11 @@ func (m *Model) gram(br *branch, modules []int, tokens int) Gram {
 		g.Experts = make([]int, m.config.Experts.Count)
 		for range g.Experts {
 			g.ByExpert = append(g.ByExpert, make([]float32, g.Cols))
-			if HasOwnGrams(m.config.Experts, g.Cols, tokens) {
-				g.Own = append(g.Own, make([]float32, g.Cols*g.Cols))
-			}
+		}
+		if HasOwnGrams(m.config.Experts, g.Cols, tokens) {
+			g.Own = make([][]float32, len(g.Experts))
+			// Zeroing hundreds of megabytes is worth sharing among the threads.
+			m.run(len(g.Own), func(e int, _ *scratch) { g.Own[e] = make([]float32, g.Cols*g.Cols) })
 		}
 	}
 	for _, i := range modules {

@@ -35,10 +35,20 @@ var ErrNoLevel = errors.New("the bank lacks a level")
 
 // ReadLevels is like [ReadNames], and fails on a level that needs calibration and is not in b.
 func ReadLevels(name string, c model.Config, b *bank.Bank) (level.Assignment, error) {
+	return readLevels(name, c, b, func(level.Assignment) {})
+}
+
+// ReadLevels is like [ReadLevels] for the slot's model, but verifies the levels on all its threads.
+func (s *Slot) ReadLevels(name string, b *bank.Bank) (level.Assignment, error) {
+	return readLevels(name, s.Config(), b, func(l level.Assignment) { s.verifyLevels([]level.Assignment{l}, b) })
+}
+
+func readLevels(name string, c model.Config, b *bank.Bank, preload func(level.Assignment)) (level.Assignment, error) {
 	levels, err := ReadNames(name, c, b)
 	if err != nil {
 		return nil, err
 	}
+	preload(levels)
 	for _, unit := range slices.Sorted(maps.Keys(levels)) {
 		if l := levels[unit]; l.Calibrated() && (b == nil || !b.Has(unit, l.Weights().String())) {
 			where := "give one with --bank"

@@ -150,7 +150,7 @@ func Model(ctx context.Context, h *host.Host, in Input, report payload.Reporter)
 		h.Exchange(b)
 	}
 	if in.Config != "" {
-		if levels, err = evaluator.ReadLevels(in.Config, s.Config(), b); err != nil {
+		if levels, err = s.ReadLevels(in.Config, b); err != nil {
 			return out, err
 		}
 	}
