@@ -11,7 +11,6 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -21,9 +20,9 @@ import (
 const trialShare = 10
 
 // wholeGain is the gain in KL divergence of a whole refinement, relative to the gain in the hidden
-// states of its trial. The states do not show that errors move to directions that matter less. The
-// ratio was measured for SmolLM2-135M-Instruct at 93.5 MB.
-const wholeGain = 1.2
+// states of its trial. It is below 1 because the output head's error remains, and later blocks can
+// gain less. It was fitted to three SmolLM2 models; see docs/explanation/results.md.
+const wholeGain = 0.6
 
 // trialBlocks returns the number of blocks at the start of a model that its trial covers. Blocks with
 // nothing to refine do not count. It is 0 for a shallow model, because a single block understates
@@ -82,41 +81,16 @@ func medianGain(before, after []float64) float64 {
 }
 
 // trialVariant returns the blocks of the trial with their levels from a bank.
-//
-// The first blocks also cancel errors of the embeddings, which says nothing about the later blocks.
-// A least-squares correction neither helps nor harms where the error is half as large as the one it
-// was fitted to. The embeddings therefore get half of their error.
 func (r *refiner) trialVariant(b *bank.Bank, asLlamaCpp bool) (model.Variant, error) {
 	levels := maps.Clone(r.Levels)
 	for _, m := range slices.Concat(r.byBlock[r.end:]...) {
 		delete(levels, m.Name)
 	}
 	v, err := r.Slot.Variant(levels, b)
-	if err == nil && asLlamaCpp {
-		v, err = r.Slot.AsLlamaCpp(v, levels)
-	}
-	unit := r.config.EmbeddingUnit()
-	if err != nil || v[unit].Weights == nil {
+	if err != nil || !asLlamaCpp {
 		return v, err
 	}
-	original, err := model.Dense(r.Slot.Checkpoint, unit)
-	v[unit] = model.Replacement{Name: "half of " + v[unit].Name, Weights: midpoint{original, v[unit].Weights}}
-	return v, err
-}
-
-// midpoint is the mean of two matrices.
-type midpoint struct {
-	model.Weights
-	other model.Weights
-}
-
-func (m midpoint) DecodeRows(first, n int, dst []float32) {
-	_, cols := m.Shape()
-	dst, other := dst[:n*cols], make([]float32, n*cols)
-	m.Weights.DecodeRows(first, n, dst)
-	m.other.DecodeRows(first, n, other)
-	kernel.Add(dst, other)
-	kernel.Scale(dst, 0.5)
+	return r.Slot.AsLlamaCpp(v, levels)
 }
 
 // stateErrors returns the squared error of each token's hidden state after the blocks of the trial.
