@@ -268,6 +268,9 @@ func (p *planner) add(s *evaluator.Slot, windows int) error {
 		if !p.forced() {
 			next.TrialBlocks = trialBlocks(s.Config(), r.Assignment(c))
 		}
+		if next.TrialBlocks > 0 && r.Costs != nil {
+			next.FixedShare = fixedShare(r.Space.Units, r.Costs.Costs(), c, slices.Concat(rebuilt(s.Config(), r.Assignment(c))...))
+		}
 		about := fmt.Appendf(nil, "%s %s %s %d %d", r.Prepared.BankID(), r.Prepared.Numerics, next.Levels, next.Written, r.Job.Seed)
 		about = fmt.Appendf(about, " head %d", next.TrialBlocks)
 		next.Bank = *r.Prepared.Bank

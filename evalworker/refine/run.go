@@ -102,7 +102,7 @@ func (w Work) verdict(ctx context.Context, h *host.Host, run *rundir.Run, all ru
 		return nil, err
 	}
 	if w.onTrial {
-		trial, err := r.predict(ctx, run, unseen.Tokens)
+		trial, err := r.predict(ctx, run, unseen.Tokens, of.FixedShare)
 		return &payload.Verdict{Trial: trial}, err
 	}
 	v := &payload.Verdict{Seconds: took.seconds()}

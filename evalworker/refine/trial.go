@@ -13,16 +13,16 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // trialShare says that a trial refines one in so many blocks, rounded up.
 const trialShare = 10
 
-// wholeGain is the gain in KL divergence of a whole refinement, relative to the gain in the hidden
-// states of its trial. It is below 1 because the output head's error remains, and later blocks can
-// gain less. It was fitted to three SmolLM2 models; see docs/explanation/results.md.
-const wholeGain = 0.6
+// wholeGain is the gain in the KL divergence that the refined matrices cause, relative to the gain in
+// the hidden states of the trial. It was fitted to five runs; see docs/explanation/results.md.
+const wholeGain = 0.7
 
 // trialBlocks returns the number of blocks at the start of a model that its trial covers. Blocks with
 // nothing to refine do not count. It is 0 for a shallow model, because a single block understates
@@ -40,11 +40,31 @@ func trialBlocks(c model.Config, levels level.Assignment) int {
 	return blocks[(len(blocks)-1)/trialShare] + 1
 }
 
+// fixedShare returns the fraction of a candidate's estimated KL cost that comes from unrefined units
+// outside the blocks. Within the blocks, later matrices compensate for such units, even dropped ones.
+// costs is indexed by unit and level.
+func fixedShare(units []search.Unit, costs [][]float64, c search.Candidate, refined []model.Module) float64 {
+	var fixed, total float64
+	for i, u := range units {
+		cost, parts := costs[i][c[i]], u.Parts()
+		total += cost
+		inUnit := func(m model.Module) bool { return slices.Contains(parts, m.Name) }
+		if !slices.ContainsFunc(parts, model.IsInBlock) && !slices.ContainsFunc(refined, inUnit) {
+			fixed += cost
+		}
+	}
+	if total <= 0 {
+		return 0
+	}
+	return fixed / total
+}
+
 // predict judges the blocks of a trial on windows that they were not built from.
 //
 // It compares the errors of the hidden states after these blocks. The KL divergence would need passes
-// through the whole model, and its noise is as large as the gain.
-func (r *refiner) predict(ctx context.Context, run *rundir.Run, windows [][]int32) (*payload.RefinementTrial, error) {
+// through the whole model, and its noise is as large as the gain. The states do not show the
+// error of the output head, so the gain does not apply to the [fixedShare].
+func (r *refiner) predict(ctx context.Context, run *rundir.Run, windows [][]int32, fixed float64) (*payload.RefinementTrial, error) {
 	var errs [2][]float64
 	for side, b := range []*bank.Bank{r.From, r.Into} {
 		v, err := r.trialVariant(b, run.Prepared.AsLlamaCpp)
@@ -60,7 +80,7 @@ func (r *refiner) predict(ctx context.Context, run *rundir.Run, windows [][]int3
 			errs[side] = append(errs[side], e...)
 		}
 	}
-	gain := min(1, wholeGain*medianGain(errs[0], errs[1]))
+	gain := wholeGain * (1 - fixed) * medianGain(errs[0], errs[1])
 	return &payload.RefinementTrial{Gain: gain, Stopped: gain < payload.MinRefinementGain, Tokens: int64(tokensOf(r.Windows))}, nil
 }
 

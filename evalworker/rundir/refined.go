@@ -27,6 +27,9 @@ type Refining struct {
 	Head bool `json:"head,omitempty"`
 	// TrialBlocks is the number of blocks that are refined first, as a trial. It is 0 if there is none.
 	TrialBlocks int `json:"trial_blocks,omitempty"`
+	// FixedShare is the fraction of the estimated KL cost that refinement leaves alone, such as that
+	// of tied embeddings. It is 0 without a trial or without estimated costs.
+	FixedShare float64 `json:"fixed_share,omitempty"`
 	// Trial is nil until the trial has ended.
 	Trial *payload.RefinementTrial `json:"trial,omitempty"`
 	// Verdict is nil until the mix is refined.
