@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/corpus"
-	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/front"
 	"github.com/paretopress/paretopress/evalworker/remote"
 	"github.com/paretopress/paretopress/evalworker/results"
@@ -219,7 +218,7 @@ func (w *Workbench) measureHealed(ctx context.Context, r *rundir.Run, point fron
 		return h, scored, err
 	}
 	defer w.host.Pool.Release(s)
-	levels, err := evaluator.ReadLevels(filepath.Join(r.Folder, filepath.FromSlash(point.Config)), s.Config(), b)
+	levels, err := s.ReadLevels(filepath.Join(r.Folder, filepath.FromSlash(point.Config)), b)
 	if err != nil {
 		return h, scored, err
 	}

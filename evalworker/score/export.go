@@ -114,11 +114,11 @@ func Subject(ctx context.Context, h *host.Host, in writer.Input, p *Point) (x *w
 		own = x.Bank
 	}
 	if err == nil && config != "" {
-		read := evaluator.ReadLevels
 		if writer.Lists(in.Format) {
-			read = evaluator.ReadNames
+			x.Levels, err = evaluator.ReadNames(config, s.Config(), x.Bank)
+		} else {
+			x.Levels, err = s.ReadLevels(config, x.Bank)
 		}
-		x.Levels, err = read(config, s.Config(), x.Bank)
 	}
 	if err == nil {
 		x.Delta, err = training.ReadDelta(delta, s)

@@ -131,7 +131,7 @@ func (t *training) acquire(ctx context.Context, p *evaluator.Pool) (*evaluator.S
 func (t *training) load(b *bank.Bank) (err error) {
 	c := t.slot.Config()
 	if t.job.Config != "" {
-		if t.levels, err = evaluator.ReadLevels(t.job.Config, c, b); err != nil {
+		if t.levels, err = t.slot.ReadLevels(t.job.Config, b); err != nil {
 			return err
 		}
 	}
