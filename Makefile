@@ -206,6 +206,12 @@ golden-converted: check-converter ## the oracle of mixtures, Qwen3.5 and Gemma 4
 	$(CONVERTER_VENV)/bin/python bench/peers/golden_converted.py \
 		--llama-cpp $(CONVERTER_VENV)/llama_cpp_python-$(LLAMA_CPP_PYTHON)/vendor/llama.cpp > internal/modeltest/converted.json
 
+LLAMA_QUANTIZE ?= llama-quantize
+golden-presets: ## the types and sizes of all presets for each family, anew by LLAMA_QUANTIZE --dry-run (needs sparse files)
+	d=$$(mktemp -d) && trap 'rm -rf "$$d"' EXIT && \
+		PARETOPRESS_PRESETS_OUT=$$d $(GO) test -vet=off -count=1 ./export -run TestWritePresetModels && \
+		python3 bench/peers/golden_presets.py --quantize $(LLAMA_QUANTIZE) --models $$d --out export/testdata/presets.txt
+
 check-bitsandbytes: peers build ## models in the 4 bits of bitsandbytes, theirs read here and ours in transformers
 	.venv/bin/python bench/peers/check_bitsandbytes.py --paretopress bin/paretopress
 	rm -rf .venv/hf && mkdir .venv/hf
@@ -247,4 +253,4 @@ ci-long: vet ## what CI has no time for: vet for each system, all fuzz tests, th
 	$(MAKE) fuzz FUZZTIME=3000x
 	$(MAKE) race-short RACE_WITHOUT=go.temporal.io/server
 
-.PHONY: help build static binaries wheels release check-wheel check-install test race race-short arm64 windows exfat lint lint-new fmt vet workflowcheck generate generated histories cluster cluster-faults scale fuzz bench peers llama vulkan compressors conformance golden check-gguf check-checkpoints check-converter golden-converted check-bitsandbytes check-report examples speed speed-matmul speed-search large ci ci-long bugs faults fuzz-short vet-systems
+.PHONY: help build static binaries wheels release check-wheel check-install test race race-short arm64 windows exfat lint lint-new fmt vet workflowcheck generate generated histories cluster cluster-faults scale fuzz bench peers llama vulkan compressors conformance golden check-gguf check-checkpoints check-converter golden-converted golden-presets check-bitsandbytes check-report examples speed speed-matmul speed-search large ci ci-long bugs faults fuzz-short vet-systems

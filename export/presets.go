@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/model"
@@ -17,14 +16,15 @@ type Preset struct {
 }
 
 // Presets returns llama-quantize's presets of K-quants, of IQ types and Q8_0 for a model, from the
-// smallest types to the largest. They follow ggml-org/llama.cpp (src/llama-quant.cpp) in 2026, with
-// importance data.
+// smallest types to the largest. They follow ggml-org/llama.cpp b9222 (src/llama-quant.cpp), with an
+// importance matrix.
 func Presets(c model.Config) []Preset {
 	var out []Preset
+	matrices := placedMatrices(c)
 	for _, p := range presets {
 		types := map[string]packed.GGMLType{}
-		for _, m := range c.Matrices() {
-			types[m.Name] = fitting(p.choose(c, m), m.Cols)
+		for _, m := range matrices {
+			types[m.Name] = fitting(p.choose(m), m.Cols)
 		}
 		out = append(out, Preset{p.name, types})
 	}
@@ -71,14 +71,18 @@ func PresetBytes(ck *model.Checkpoint, name string) (int64, error) {
 type preset struct {
 	name      string
 	base      packed.GGMLType
-	of        map[string]chooser // of the matrices that llama.cpp calls so; else base
-	head      packed.GGMLType    // 0: Q6_K
-	embedding packed.GGMLType    // if it is not the head; 0: base
-	low       bool               // whether value projections of a 70B model are like others
+	of        rules           // A kind of matrix without a rule has the base type.
+	falcon    rules           // These replace the others in the architecture falcon.
+	head      packed.GGMLType // 0: Q6_K
+	embedding packed.GGMLType // if it is not the head; 0: base
+	low       bool            // whether value projections of a 70B model are like others
 }
 
-// chooser returns the type of a matrix in a block.
-type chooser func(c model.Config, block int) packed.GGMLType
+// rules has a chooser for each of some kinds of matrices.
+type rules map[matrixKind]chooser
+
+// chooser returns the type of a matrix.
+type chooser func(m placedMatrix) packed.GGMLType
 
 var presets = []preset{
 	lowest("IQ1_S", packed.IQ1S, packed.Q2K, packed.IQ2XXS),
@@ -87,38 +91,40 @@ var presets = []preset{
 	lowest("IQ2_XS", packed.IQ2XS, packed.Q2K, packed.IQ2XS),
 	lowest("IQ2_S", packed.IQ2XS, packed.IQ3S, packed.IQ3S),
 	lowest("IQ2_M", packed.IQ2S, packed.IQ3S, packed.IQ3S),
-	{name: "Q2_K", base: packed.Q2K, of: map[string]chooser{
-		"attn_v": grouped(packed.Q4K, packed.Q3K), "attn_output": always(packed.Q3K), "ffn_down": always(packed.Q3K),
-	}},
-	{name: "IQ3_XXS", base: packed.IQ3XXS, head: packed.Q5K, embedding: packed.IQ3S, of: map[string]chooser{
-		"attn_q": always(packed.IQ2S), "attn_k": always(packed.IQ2S), "attn_v": grouped(packed.Q4K, packed.IQ3XXS), "attn_output": always(packed.IQ3S),
-	}},
-	{name: "IQ3_XS", base: packed.IQ3S, of: map[string]chooser{
-		"attn_q": always(packed.IQ3XXS), "attn_k": always(packed.IQ3XXS), "attn_v": grouped(packed.Q4K, packed.IQ3S),
-		"ffn_gate": middle(packed.IQ3XXS, packed.IQ3S), "ffn_up": middle(packed.IQ3XXS, packed.IQ3S),
+	{name: "Q2_K", base: packed.Q2K, of: rules{
+		attnV: grouped(packed.Q4K, packed.Q3K), attnOutput: always(packed.Q3K), ffnDown: always(packed.Q3K),
+	}, falcon: rules{attnOutput: always(packed.Q2K)}},
+	{name: "IQ3_XXS", base: packed.IQ3XXS, head: packed.Q5K, embedding: packed.IQ3S, of: rules{
+		attnQ: always(packed.IQ2S), attnK: always(packed.IQ2S), attnV: grouped(packed.Q4K, packed.IQ3XXS),
+		attnOutput: always(packed.IQ3S),
+	}, falcon: rules{attnOutput: always(packed.IQ3XXS)}},
+	{name: "IQ3_XS", base: packed.IQ3S, of: rules{
+		attnQ: always(packed.IQ3XXS), attnK: always(packed.IQ3XXS), attnV: grouped(packed.Q4K, packed.IQ3S),
+		ffnGate: middle(packed.IQ3XXS, packed.IQ3S), ffnUp: middle(packed.IQ3XXS, packed.IQ3S),
 	}},
 	{name: "Q3_K_S", base: packed.Q3K},
-	{name: "IQ3_S", base: packed.IQ3S, of: map[string]chooser{"attn_v": grouped(packed.Q4K, packed.IQ3S)}},
-	{name: "IQ3_M", base: packed.IQ3S, of: map[string]chooser{
-		"attn_v": always(packed.Q4K), "attn_output": always(packed.Q4K), "ffn_down": share(8, packed.Q4K, packed.IQ3S), "attn_qkv": always(packed.Q4K),
-	}},
-	{name: "Q3_K_M", base: packed.Q3K, of: map[string]chooser{
-		"attn_v": first(2, packed.Q5K, packed.Q4K), "attn_output": always(packed.Q4K), "ffn_down": share(16, packed.Q5K, packed.Q4K), "attn_qkv": always(packed.Q4K),
-	}},
-	{name: "Q3_K_L", base: packed.Q3K, of: map[string]chooser{
-		"attn_v": always(packed.Q5K), "attn_output": always(packed.Q5K), "ffn_down": always(packed.Q5K), "attn_qkv": always(packed.Q4K),
-	}},
-	{name: "IQ4_XS", base: packed.IQ4XS, of: map[string]chooser{"attn_v": grouped(packed.Q5K, packed.IQ4XS)}},
-	{name: "IQ4_NL", base: packed.IQ4NL, of: map[string]chooser{"attn_v": grouped(packed.Q5K, packed.IQ4NL)}},
-	{name: "Q4_K_S", base: packed.Q4K, of: map[string]chooser{
-		"attn_v": first(4, packed.Q5K, packed.Q4K), "ffn_down": share(8, packed.Q5K, packed.Q4K),
-	}},
-	{name: "Q4_K_M", base: packed.Q4K, of: map[string]chooser{
-		"attn_v": spread(packed.Q6K, packed.Q4K), "ffn_down": spread(packed.Q6K, packed.Q4K), "attn_qkv": always(packed.Q5K),
-	}},
+	{name: "IQ3_S", base: packed.IQ3S, of: rules{attnV: grouped(packed.Q4K, packed.IQ3S)}},
+	{name: "IQ3_M", base: packed.IQ3S, of: rules{
+		attnV: always(packed.Q4K), attnOutput: always(packed.Q4K), ffnDown: share(8, packed.Q4K, always(packed.IQ3S)),
+	}, falcon: rules{attnOutput: always(packed.IQ3S)}},
+	{name: "Q3_K_M", base: packed.Q3K, of: rules{
+		attnV: first(2, packed.Q5K, packed.Q4K), attnOutput: always(packed.Q4K),
+		ffnDown: share(16, packed.Q5K, always(packed.Q4K)),
+	}, falcon: rules{attnOutput: always(packed.Q3K), ffnDown: share(16, packed.Q5K, spread(packed.Q4K, packed.Q3K))}},
+	{name: "Q3_K_L", base: packed.Q3K, of: rules{
+		attnV: always(packed.Q5K), attnOutput: always(packed.Q5K), ffnDown: always(packed.Q5K),
+	}, falcon: rules{attnOutput: always(packed.Q4K), ffnDown: always(packed.Q4K)}},
+	{name: "IQ4_XS", base: packed.IQ4XS, of: rules{attnV: grouped(packed.Q5K, packed.IQ4XS)}},
+	{name: "IQ4_NL", base: packed.IQ4NL, of: rules{attnV: grouped(packed.Q5K, packed.IQ4NL)}},
+	{name: "Q4_K_S", base: packed.Q4K, of: rules{
+		attnV: first(4, packed.Q5K, packed.Q4K), ffnDown: share(8, packed.Q5K, always(packed.Q4K)),
+	}, falcon: rules{ffnDown: always(packed.Q4K)}},
+	{name: "Q4_K_M", base: packed.Q4K, of: rules{
+		attnV: spread(packed.Q6K, packed.Q4K), ffnDown: spread(packed.Q6K, packed.Q4K),
+	}, falcon: rules{ffnDown: share(16, packed.Q6K, spread(packed.Q5K, packed.Q4K))}},
 	{name: "Q5_K_S", base: packed.Q5K},
-	{name: "Q5_K_M", base: packed.Q5K, of: map[string]chooser{
-		"attn_v": spread(packed.Q6K, packed.Q5K), "ffn_down": spread(packed.Q6K, packed.Q5K), "attn_qkv": always(packed.Q6K),
+	{name: "Q5_K_M", base: packed.Q5K, of: rules{
+		attnV: spread(packed.Q6K, packed.Q5K), ffnDown: spread(packed.Q6K, packed.Q5K),
 	}},
 	{name: "Q6_K", base: packed.Q6K},
 	{name: "Q8_0", base: packed.Q8_0, head: packed.Q8_0},
@@ -127,49 +133,51 @@ var presets = []preset{
 // lowest returns a preset of two bits and less: the matrices that matter most have the type more,
 // o_proj has the type out.
 func lowest(name string, base, more, out packed.GGMLType) preset {
-	return preset{name: name, base: base, head: packed.Q5K, embedding: more, low: true, of: map[string]chooser{
-		"attn_v": grouped(packed.Q4K, more), "attn_output": always(out), "ffn_down": share(8, more, base),
+	// Unlike the other presets, these count down projections even where a block has several.
+	early := func(m placedMatrix) bool { return m.ordinal < m.count/8 }
+	return preset{name: name, base: base, head: packed.Q5K, embedding: more, low: true, of: rules{
+		attnV: grouped(packed.Q4K, more), attnOutput: always(out), ffnDown: when(early, more, always(base)),
 	}}
 }
 
 // always returns the same type for every block.
 func always(t packed.GGMLType) chooser {
-	return func(model.Config, int) packed.GGMLType { return t }
+	return func(placedMatrix) packed.GGMLType { return t }
 }
 
-// when returns the type then for the blocks of which a condition holds, and rest for the others.
-func when(holds func(c model.Config, block int) bool, then, rest packed.GGMLType) chooser {
-	return func(c model.Config, block int) packed.GGMLType {
-		if holds(c, block) {
+// when returns the type then for the matrices of which a condition holds, and asks rest otherwise.
+func when(holds func(m placedMatrix) bool, then packed.GGMLType, rest chooser) chooser {
+	return func(m placedMatrix) packed.GGMLType {
+		if holds(m) {
 			return then
 		}
-		return rest
+		return rest(m)
 	}
 }
 
 // grouped returns the type few if at least four query heads share a value head, else many.
 func grouped(few, many packed.GGMLType) chooser {
-	return when(func(c model.Config, _ int) bool { return c.Sharing() >= 4 }, few, many)
+	return when(func(m placedMatrix) bool { return m.sharing >= 4 }, few, always(many))
 }
 
-// first returns the type early for the first n blocks.
+// first returns the type early for the first n matrices of a kind.
 func first(n int, early, rest packed.GGMLType) chooser {
-	return when(func(_ model.Config, block int) bool { return block < n }, early, rest)
+	return when(func(m placedMatrix) bool { return m.index < n }, early, always(rest))
 }
 
 // share returns the type early for the first of n parts of the blocks.
-func share(n int, early, rest packed.GGMLType) chooser {
-	return when(func(c model.Config, block int) bool { return block < c.Layers/n }, early, rest)
+func share(n int, early packed.GGMLType, rest chooser) chooser {
+	return when(func(m placedMatrix) bool { return m.index < m.count/n }, early, rest)
 }
 
 // spread returns the type more for the blocks that are favoured.
 func spread(more, rest packed.GGMLType) chooser {
-	return when(func(c model.Config, block int) bool { return favoured(c.Layers, block) }, more, rest)
+	return when(func(m placedMatrix) bool { return favoured(m.count, m.index) }, more, always(rest))
 }
 
 // middle returns the type rest for the outer blocks, less between them.
 func middle(less, rest packed.GGMLType) chooser {
-	return when(func(c model.Config, block int) bool { return outer(c.Layers, block) }, rest, less)
+	return when(func(m placedMatrix) bool { return outer(m.count, m.index) }, rest, always(less))
 }
 
 // outer reports whether a block is in the first or the last eighth of the layers.
@@ -180,24 +188,25 @@ func outer(layers, block int) bool { return block < layers/8 || block >= 7*layer
 func favoured(layers, block int) bool { return outer(layers, block) || (block-layers/8)%3 == 2 }
 
 // choose returns the type that the preset has for a matrix of any shape.
-func (p preset) choose(c model.Config, m model.Module) packed.GGMLType {
+func (p preset) choose(m placedMatrix) packed.GGMLType {
 	switch {
-	case m.Block == c.Layers && m.Cols%p.base.Block() != 0: // the head, tied or not
+	case m.kind == outputHead && (m.falcon || m.Cols%p.base.Block() != 0):
 		return packed.Q8_0
-	case m.Block == c.Layers:
+	case m.kind == outputHead:
 		return cmp.Or(p.head, packed.Q6K)
-	case m.Block < 0:
+	case m.kind == tokenEmbedding:
 		return cmp.Or(p.embedding, p.base)
 	}
-	t := p.base
-	kind := strings.TrimSuffix(strings.TrimSuffix(model.Kind(m.Tensor), "_exps"), "_shexp")
-	if own, ok := p.inMixture(c, kind, m.Block); ok {
+	if own, ok := p.inMixture(m); ok {
 		return own
 	}
-	if choose := p.of[kind]; choose != nil {
-		t = choose(c, m.Block)
+	t := p.base
+	if choose := p.falcon[m.kind]; choose != nil && m.falcon {
+		t = choose(m)
+	} else if choose := p.of[m.kind]; choose != nil {
+		t = choose(m)
 	}
-	if kind == "attn_v" && c.Layers == 80 && !p.low && (t == packed.Q3K || t == packed.Q4K) { // of a 70B model
+	if m.kind == attnV && m.is70B && !p.low && (t == packed.Q3K || t == packed.Q4K) {
 		return packed.Q5K
 	}
 	return t
@@ -205,19 +214,19 @@ func (p preset) choose(c model.Config, m model.Module) packed.GGMLType {
 
 // inMixture returns the type that the preset has for a matrix because of the number of experts, if
 // any. Most of these rules were made for Mixtral, which has eight.
-func (p preset) inMixture(c model.Config, kind string, block int) (_ packed.GGMLType, ok bool) {
-	switch n := c.Experts.Count; {
-	case p.low && (n >= 4 && kind == "attn_v" || n == 8 && kind == "attn_k"):
+func (p preset) inMixture(m placedMatrix) (_ packed.GGMLType, ok bool) {
+	switch n := m.experts; {
+	case p.low && (n >= 4 && m.kind == attnV || n == 8 && m.kind == attnK):
 		return packed.Q4K, true
 	case n != 8:
-	case kind == "attn_v" || kind == "attn_k":
+	case m.kind == attnV || m.kind == attnK:
 		return packed.Q8_0, true
-	case kind == "attn_output" && (p.name == "Q3_K_L" || p.base == packed.Q6K || p.base == packed.Q8_0):
+	case m.kind == attnOutput && (p.name == "Q3_K_L" || p.base == packed.Q6K || p.base == packed.Q8_0):
 		return p.base, true
-	case kind == "attn_output":
+	case m.kind == attnOutput:
 		return packed.Q5K, true
-	case kind == "ffn_down" && p.name == "IQ3_M":
-		return spread(packed.Q4K, p.base)(c, block), true
+	case m.kind == ffnDown && p.name == "IQ3_M":
+		return spread(packed.Q4K, p.base)(m), true
 	}
 	return 0, false
 }

@@ -19,6 +19,7 @@ type table struct {
 	tensors  []TensorSpec
 	matrices []Module // those that can be quantized
 	only     bool     // No family describes the model.
+	first    Width    // heads of the first block, if no family describes the model
 }
 
 // Listed reports whether no family describes the model, so that it is known only by the list of its
@@ -86,6 +87,9 @@ func listedConfig(g *gguf.File) (Config, error) {
 		Arch: arch, Hidden: number("embedding_length"), FFN: number("feed_forward_length"), MaxPositions: number("context_length"),
 		Heads: number("attention.head_count"), KVHeads: number("attention.head_count_kv"), TieEmbeddings: true, table: &table{only: true},
 	}
+	c.table.first = Width{
+		Heads: firstOf(g, arch+".attention.head_count"), KVHeads: firstOf(g, arch+".attention.head_count_kv"),
+	}
 	mixed := slices.ContainsFunc(g.Tensors, func(t gguf.Tensor) bool { return t.Type != packed.F32 && isMatrix(t) })
 	for _, t := range g.Tensors {
 		c.table.tensors = append(c.table.tensors, TensorSpec{t.Name, t.Shape})
@@ -145,4 +149,28 @@ func most(g *gguf.File, key string) int {
 	}
 	list, _ := g.Ints(key)
 	return max(0, slices.Max(append(list, 0)))
+}
+
+// firstOf returns a number of the metadata, or the first of a list with a value for each block. It
+// is 0 if there is none.
+func firstOf(g *gguf.File, key string) int {
+	if !g.IsArray(key) {
+		return most(g, key)
+	}
+	list, _ := g.Ints(key)
+	return append(list, 0)[0]
+}
+
+// FirstSharing returns the number of query heads that share a KV head in the first block, which is
+// what llama-quantize takes for the whole model. It is 0 if that block has no KV heads, or if the
+// GGUF file does not give their number.
+func (c Config) FirstSharing() int {
+	w := c.Width(0)
+	if c.Listed() {
+		w = c.table.first
+	}
+	if w.KVHeads <= 0 {
+		return 0
+	}
+	return w.Heads / w.KVHeads
 }
