@@ -95,14 +95,16 @@ func plan(ctx context.Context, rs *resolve.Resolver, job Job, out string, dry bo
 	if err := rs.CompleteSize(ctx, &r); err != nil {
 		return p, nil, err
 	}
-	sizes = map[string][]string{}
-	for i, size := range strings.Split(strings.ReplaceAll(r.Size, " ", ""), ",") {
-		sizes[size] = append(sizes[size], strings.TrimSpace(asked[i]))
-	}
 	rs.Catalog.OnlyData = r.Out == ""
 	rs.Catalog.StartAgain = true
-	p, err = rs.PlanRun(ctx, r)
-	return p, sizes, err
+	if p, err = rs.PlanRun(ctx, r); err != nil {
+		return p, nil, err
+	}
+	sizes = map[string][]string{}
+	for i, size := range strings.Split(strings.ReplaceAll(p.Size, " ", ""), ",") {
+		sizes[size] = append(sizes[size], strings.TrimSpace(asked[i]))
+	}
+	return p, sizes, nil
 }
 
 // carryOut does what is left of a run, on the server of c unless that is nil.

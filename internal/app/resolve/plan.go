@@ -32,6 +32,7 @@ type Plan[J Job] struct {
 // force.
 type RunPlan struct {
 	Plan[jobs.Run]
+	Size      string          // the request's sizes in its order, as the run has them
 	Searched  inputs.Searched // of a new run, once it has been checked
 	Resume    bool            // it goes on where it stood
 	Quick     bool            // it ends with its first answer
@@ -85,7 +86,7 @@ func (p RunPlan) Start(ctx context.Context, c client.Client, in payload.RunInput
 // PlanRun completes a request whose size is settled into the plan of a run, and checks a new one
 // against its model.
 func (rs *Resolver) PlanRun(ctx context.Context, r RunRequest) (p RunPlan, err error) {
-	if p, err = rs.planGiven(ctx, r); err != nil {
+	if p, err = rs.planWithStoredSize(ctx, r); err != nil {
 		return p, r.AsTyped(err)
 	}
 	p.Force, p.Check, p.named = r.Force, !r.NoCheck, r.named

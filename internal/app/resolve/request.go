@@ -81,6 +81,9 @@ type RunRequest struct {
 	Away    bool    // workers that share only a store get the job, so this machine needs no weights
 	OwnOut  bool    // a resumed run does not inherit the GGUF path that an earlier request named
 	named   string  // path for the GGUF file, if out was one; out is then empty or the run's folder
+
+	// presets has the bytes that earlier releases gave each preset in Size, by its position there.
+	presets map[int]int64
 }
 
 // IsQuick reports whether the request says that the run ends with its first answer.

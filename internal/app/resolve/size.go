@@ -16,7 +16,6 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
 )
 
@@ -95,6 +94,7 @@ var (
 // sizePresets replaces the names of presets in --size by the sizes of their files.
 func (rs *Resolver) sizePresets(ctx context.Context, r *RunRequest) error {
 	sizes := strings.Split(r.Size, ",")
+	r.presets = map[int]int64{}
 	for i, size := range sizes {
 		name := strings.ToUpper(strings.TrimSpace(size))
 		if mlx := strings.ToLower(name); export.PresetOf(mlx) == "MLX" {
@@ -111,10 +111,11 @@ func (rs *Resolver) sizePresets(ctx context.Context, r *RunRequest) error {
 			}
 			continue
 		}
-		bytes, err := rs.presetBytes(ctx, *r, name)
+		bytes, earlier, err := rs.presetBytes(ctx, *r, name)
 		if err != nil {
 			return err
 		}
+		r.presets[i] = earlier
 		sizes[i] = ui.AtMost(bytes)
 		rs.Say("size    %s, the size of this model with the %s preset", sizes[i], name)
 	}
@@ -142,34 +143,30 @@ func (r RunRequest) AsTyped(err error) error {
 	return fault.AsUsage(&typed)
 }
 
-// presetBytes returns the size of the file that a preset makes of the job's model.
-func (rs *Resolver) presetBytes(ctx context.Context, r RunRequest, name string) (int64, error) {
+// presetBytes returns the size of the file that a preset makes of the job's model, and the size that
+// earlier releases took it to have.
+func (rs *Resolver) presetBytes(ctx context.Context, r RunRequest, name string) (bytes, earlier int64, err error) {
 	job, err := r.Checked(rs.Catalog.Home())
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	var sizes []string           // of the run that is resumed
 	if r.Resume && r.Out != "" { // a branch may have left the model of a run that has begun
 		if folder, err := rs.Catalog.FindKind(r.Out, catalog.Run); err == nil {
 			if old, err := jobs.ReadRun(folder); err == nil {
 				old = old.Unpruned()
 				job.Model = pinnedAs(old.Model, cmp.Or(job.Model, old.Model))
-				sizes = append(old.Sizes, strings.TrimPrefix(old.Target, "size="))
 			}
 		}
 	}
 	job.SetDefaults()
 	ck, err := rs.OpenAny(ctx, job.Model)
 	if u, ok := errors.AsType[*Undownloaded](err); ok {
-		return forecast.PresetAhead(u.Config, name), nil
+		bytes = forecast.PresetAhead(u.Config, name)
+		return bytes, bytes + export.EarlierPresetExcess(u.Config, name), nil
 	}
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	if sizes != nil && export.IsPreset(name) { // it may have begun before files had sampling settings
-		if was, err := export.PresetBytes(ck.WithGeneration(model.Generation{}), name); err == nil && slices.Contains(sizes, ui.AtMost(was)) {
-			return was, nil
-		}
-	}
-	return export.PresetBytes(ck, name)
+	bytes, err = export.PresetBytes(ck, name)
+	return bytes, bytes + export.EarlierPresetExcess(ck.Config(), name), err
 }
