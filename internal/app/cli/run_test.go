@@ -178,7 +178,7 @@ func TestNothingToCompress(t *testing.T) {
 // builtin model's own presets have too.
 func TestSizeOfPreset(t *testing.T) {
 	r := call(t, dataEnv(t), "run", "--dry-run", "--size", "q4_k_m")
-	if r.code != exitOK || !strings.Contains(r.err, "2.21MB, the size of this model with the Q4_K_M preset") || !strings.Contains(r.out, "size=2.21MB") {
+	if r.code != exitOK || !strings.Contains(r.err, "2.22MB, the size of this model with the Q4_K_M preset") || !strings.Contains(r.out, "size=2.21MB") {
 		t.Errorf("%d: %s%s", r.code, r.out, r.err)
 	}
 	if r := call(t, dataEnv(t), "run", "--size", "4.5", "GB"); r.code != 2 || !strings.Contains(r.err, "4.5GB") {

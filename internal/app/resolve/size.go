@@ -117,7 +117,11 @@ func (rs *Resolver) sizePresets(ctx context.Context, r *RunRequest) error {
 		}
 		r.presets[i] = earlier
 		sizes[i] = ui.AtMost(bytes)
-		rs.Say("size    %s, the size of this model with the %s preset", sizes[i], name)
+		nearest, rounded := strings.ReplaceAll(ui.Megabytes(bytes), " ", ""), ""
+		if nearest != sizes[i] {
+			rounded = "; the limit is rounded down to " + sizes[i]
+		}
+		rs.Say("size    %s, the size of this model with the %s preset%s", nearest, name, rounded)
 	}
 	r.Size = strings.Join(sizes, ",")
 	return nil
