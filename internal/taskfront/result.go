@@ -29,6 +29,8 @@ type Task struct {
 	Teacher string        `json:"teacher,omitempty"`
 	Size    int64         `json:"size,omitempty"`    // the limit of the selected file in bytes, or 0
 	Fitness bool          `json:"fitness,omitempty"` // A fitness command gave the scores.
+	// Architecture is llama.cpp's name for the architecture of the files.
+	Architecture string `json:"architecture,omitempty"`
 
 	// [New] fills in the remaining fields.
 	Training      int     `json:"training_examples"`
@@ -65,6 +67,9 @@ const tolerance = 0.02 + 1e-9
 // validation accuracy decide the Pareto front and the selection.
 func New(t Task, set *examples.Set, files []File, partial bool) Result {
 	t.Training, t.Baseline, t.Sample = len(set.Training), set.Baseline(), sampleOf(set)
+	if t.Architecture == "gemma4" {
+		t.Sample.Notes = append(t.Sample.Notes, gemma4Note)
+	}
 	t.ModelLabelled = (&examples.Set{Test: set.Test}).ModelLabelled()
 	r := Result{Task: t, Partial: partial, Files: append([]File{}, files...)}
 	slices.SortFunc(r.Files, func(a, b File) int {

@@ -108,3 +108,12 @@ func TestSampleSendsSharedTools(t *testing.T) {
 		}
 	}
 }
+
+func TestGemma4TaskModelWarnsOfOllama(t *testing.T) {
+	for arch, want := range map[string]bool{"gemma4": true, "llama": false} {
+		notes := New(Task{Architecture: arch}, labeled(false), nil, false).Sample.Notes
+		if got := strings.Contains(strings.Join(notes, " "), "Ollama"); got != want {
+			t.Errorf("%s: the notes are %q; want a warning: %t", arch, notes, want)
+		}
+	}
+}

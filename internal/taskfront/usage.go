@@ -32,6 +32,9 @@ func sampleOf(set *examples.Set) Sample {
 	return sample
 }
 
+// gemma4Note warns that Ollama would never give the model the token after which it answers.
+const gemma4Note = "Do not use this model with Ollama, which replaces the chat template of every Gemma 4 file with its own."
+
 func usageNotes(set *examples.Set) (notes []string) {
 	answer := func(m chat.Message) bool { return m.Role == "assistant" }
 	if !slices.ContainsFunc(set.Training, func(e examples.Example) bool { return slices.ContainsFunc(e.Messages, answer) }) {

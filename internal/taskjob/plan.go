@@ -64,6 +64,7 @@ func New(dir string, settings jobs.Subnets, in Inputs) (*Job, error) {
 		Task: taskfront.Task{
 			Model: settings.Model, Origin: export.OriginOf(in.Model, settings.Model),
 			Teacher: settings.Teacher, Size: size, Fitness: settings.FitnessCommand != "",
+			Architecture: in.Model.Config().GGUFArch(),
 		},
 		Chunk: answers.Chunk, Speed: in.Speed,
 	}}

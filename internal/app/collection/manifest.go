@@ -27,8 +27,10 @@ type Manifest struct {
 	Private bool    `json:"private,omitempty"` // that repository was private, so the next one must be
 	Given   Given   `json:"given,omitzero"`
 	Context Context `json:"context"`
-	Files   []File  `json:"files"`  // from the smallest to the largest
-	Extras  []Extra `json:"extras"` // the importance file, an mmproj file, and the base's licence files
+	// Ollama is what Ollama needs for all sizes.
+	Ollama start.Ollama `json:"ollama,omitzero"`
+	Files  []File       `json:"files"`  // from the smallest to the largest
+	Extras []Extra      `json:"extras"` // the importance file, an mmproj file, and the base's licence files
 
 	// Batch lists the sizes of the run whose files are being added. After a crash the same run is
 	// asked again, since another set of sizes would be another search.

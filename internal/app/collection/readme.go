@@ -55,7 +55,11 @@ func (p *page) introduction() {
 		base = fmt.Sprintf("[%s](https://huggingface.co/%[1]s)", repo)
 	}
 	p.block("# %s GGUF", p.Base.Name)
-	p.block("%s, quantized for llama.cpp, Ollama and LM Studio by paretopress. The original's license applies.", base)
+	runtimes := "llama.cpp and LM Studio"
+	if slices.ContainsFunc(p.Files, func(f File) bool { return p.ollamaFor(f).Refusal == "" }) {
+		runtimes = "llama.cpp, Ollama and LM Studio"
+	}
+	p.block("%s, quantized for %s by paretopress. The original's license applies.", base, runtimes)
 	if p.Origin.Vocabulary != "" {
 		p.block("%s", p.Origin.Vocabulary)
 	}
@@ -146,6 +150,7 @@ func (p *page) commands() {
 	}
 	created := fmt.Sprintf("ollama create %s -f Modelfile\nollama run %[1]s", local)
 	ollama, planned := created, p.Context.starts(whole)
+	planned.Ollama = p.ollamaFor(f)
 	studio := "lms import --copy " + whole
 	if p.Repo != "" {
 		server, ollama = fmt.Sprintf("llama-server -hf %s -hff %s", p.Repo, first), cmp.Or(p.ollamaFromHub(f), ollama)
@@ -155,15 +160,22 @@ func (p *page) commands() {
 		}
 	}
 	p.block("## Run it")
-	p.block("```sh\n# llama.cpp\n%s %s\n# Ollama\n%s\n# LM Studio\n%s\n%s\n```", server, p.Context.Flags, ollama, studio, planned.StudioLoad())
+	section := "# Ollama\n" + ollama + "\n"
+	if planned.Ollama.Refusal != "" {
+		section = ""
+	}
+	p.block("```sh\n# llama.cpp\n%s %s\n%s# LM Studio\n%s\n%s\n```", server, p.Context.Flags, section, studio, planned.StudioLoad())
 	if sees {
 		p.block("For image input, every size needs the vision encoder [%s](%[1]s) and %s more memory. "+
 			"That file is included unchanged and was not measured.", projector.Name, machine.SizeText(projector.Bytes))
 	}
-	if ollama == created {
+	p.ollamaLimits()
+	switch {
+	case section == "":
+	case ollama == created:
 		p.block("Ollama needs this as `Modelfile` beside the model:")
 		p.block("```\n%s```", comments.ReplaceAllString(planned.Modelfile(), ""))
-	} else {
+	default:
 		p.block("Ollama takes the context of %d tokens from the file `%s`.", p.Context.Tokens, ParamsFile)
 	}
 	if len(f.Parts) == 1 {
@@ -176,6 +188,27 @@ func (p *page) commands() {
 	p.block("If a model is split into parts, download all of them into one directory and give llama.cpp the " +
 		"first part. For Ollama and `lms import`, merge the parts first:")
 	p.block("```sh\nllama-gguf-split --merge %s %s\n```", f.Parts[0].Name, p.Pattern.File(p.Base.Name, f.Size))
+}
+
+// ollamaFor returns what Ollama needs for one size.
+func (p *page) ollamaFor(f File) start.Ollama {
+	return p.Ollama.WithTypes(slices.Collect(maps.Keys(f.Types)))
+}
+
+// ollamaLimits names the sizes that Ollama cannot run, and the version that the others need.
+func (p *page) ollamaLimits() {
+	if p.Ollama.Refusal != "" {
+		p.block("Do not use these files with Ollama, because %s.", p.Ollama.Refusal)
+		return
+	}
+	for _, f := range p.Files {
+		if why := p.ollamaFor(f).Refusal; why != "" {
+			p.block("%s does not work with Ollama, because %s.", f.Size, why)
+		}
+	}
+	if note := p.Ollama.VersionNote(); note != "" {
+		p.block("Note that %s.", note)
+	}
 }
 
 // comments matches the lines of a Modelfile that Ollama ignores.

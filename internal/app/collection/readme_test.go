@@ -67,3 +67,21 @@ func TestReadmeOfPartsSearchesAndAnswers(t *testing.T) {
 	m.Repo = ""
 	checkPage(t, m, "llama-server -m n-Q3_K_M-00001-of-00002.gguf -c 8192", "lms import --copy n-Q3_K_M.gguf", "!me/n-GGUF")
 }
+
+func TestReadmeLeavesOutWhatOllamaCannotRun(t *testing.T) {
+	m := largeModel()
+	m.Files[0].Types = map[string]int64{"tq2_0": 1}
+	checkPage(t, m, "Q2_K does not work with Ollama", "ollama run hf.co/me/n-GGUF:Q3_K_M")
+	m.Files[1].Types = m.Files[0].Types
+	checkPage(t, m, "Q3_K_M does not work with Ollama", "!ollama run", "!`params`")
+
+	m = largeModel()
+	m.Ollama.Refusal = "it would fail"
+	checkPage(t, m, "quantized for llama.cpp and LM Studio", "with Ollama, because it would fail.", "!ollama run")
+}
+
+func TestReadmeNamesOllamasRenderer(t *testing.T) {
+	m := largeModel()
+	m.Repo, m.Ollama.Renderer = "", "gemma4-large"
+	checkPage(t, m, "\nRENDERER gemma4-large\n")
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/app/collection"
 	"github.com/paretopress/paretopress/internal/app/resolve"
+	"github.com/paretopress/paretopress/internal/app/start"
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -253,7 +254,7 @@ func (p *publication) openBase(ctx context.Context) (ck *model.Checkpoint, err e
 		p.Say("note    the files are for text only: --mmproj adds the model's vision encoder, " +
 			"which convert_hf_to_gguf.py --mmproj writes")
 	}
-	c.Base = base
+	c.Base, c.Ollama = base, start.OllamaFor(ck)
 	c.SetOrigin(origin)
 	if word := c.SkippedFor(); word != "" {
 		p.Say("warning llama-server -hf skips files with %q in their names: use --pattern to rename them", word)

@@ -12,6 +12,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -27,6 +28,7 @@ type Model struct {
 	Rotated bool        // only a recent llama.cpp runs it
 	// Sampling has the settings in the file, by their names in generation_config.json.
 	Sampling map[string]any
+	Ollama   Ollama
 }
 
 // Lines are the commands that start a model, and what they cannot express.
@@ -91,7 +93,9 @@ func (m Model) All(runtime, modelfile string) Lines {
 	if runtime != jobs.DeployableGGUF || m.Rotated {
 		return l
 	}
-	if modelfile != "" {
+	if why := m.OllamaRefusal(); why != "" {
+		l.Notes = append(l.Notes, "there is no command for Ollama, because "+why)
+	} else if modelfile != "" {
 		name := OllamaName(strings.TrimSuffix(filepath.Base(m.Path), ".gguf"))
 		l.Commands = append(l.Commands, fmt.Sprintf("ollama create %s -f %s", name, jobs.ShellWord(modelfile)))
 		l.Notes = append(l.Notes, m.OllamaNotes()...)
@@ -107,6 +111,15 @@ func (m Model) All(runtime, modelfile string) Lines {
 	}
 	l.Notes = append(l.Notes, m.StudioNotes()...)
 	return l
+}
+
+// OllamaRefusal says why Ollama cannot run the model, or is empty if it can.
+func (m Model) OllamaRefusal() string {
+	dropped := func(r rune) bool { return !strconv.IsPrint(r) } // by the parser of Modelfiles
+	if name := filepath.Base(m.Path); m.Ollama.Refusal == "" && strings.ContainsFunc(name, dropped) {
+		return fmt.Sprintf("a Modelfile cannot name the file %+q; use a name without unusual spaces or control characters", name)
+	}
+	return m.Ollama.Refusal
 }
 
 // Parameter is a setting of Ollama.
@@ -150,6 +163,9 @@ func (m Model) Modelfile() string {
 	if m.Adapter != "" {
 		text += fmt.Sprintf("ADAPTER \"./%s\"\n", filepath.Base(m.Adapter))
 	}
+	if m.Ollama.Renderer != "" {
+		text += "RENDERER " + m.Ollama.Renderer + "\n"
+	}
 	for _, p := range m.OllamaParameters() {
 		text += fmt.Sprintf("PARAMETER %s %d\n", p.Name, p.Value)
 	}
@@ -183,6 +199,11 @@ func (m Model) quantizedCache() bool {
 
 // OllamaNotes says what a Modelfile cannot.
 func (m Model) OllamaNotes() (notes []string) {
+	if note := m.Ollama.VersionNote(); note != "" {
+		notes = append(notes, note)
+	} else if m.Adapter != "" {
+		notes = append(notes, "before version 0.30, Ollama cannot load adapters for Qwen3, Gemma and other newer models")
+	}
 	switch c := m.Cache; {
 	case !m.quantizedCache():
 	case c.Keys == c.Values && (c.Keys == "q8_0" || c.Keys == "q4_0"):

@@ -35,7 +35,7 @@ func TestAdapter(t *testing.T) {
 	m := Model{Path: "m.gguf", Adapter: "m-lora.gguf"}
 	l := m.All(jobs.DeployableGGUF, "m.Modelfile")
 	require.Equal(t, []string{"llama-server -m m.gguf --lora m-lora.gguf", "ollama create m -f m.Modelfile"}, l.Commands)
-	require.Contains(t, l.Notes[0], "LM Studio")
+	require.Contains(t, l.Notes[1], "LM Studio")
 	require.Contains(t, m.Modelfile(), "ADAPTER \"./m-lora.gguf\"\n")
 
 	m = Model{Path: "m", Adapter: "m/adapter"}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -19,7 +20,6 @@ import (
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -214,8 +214,15 @@ func (pr *Printer) printEnd(p resolve.RunPlan, f front.Front) {
 	pr.printNotes(p.Notes())
 	var m start.Model // the commands are those of the last file
 	modelfile := ""
-	for _, file := range f.Files {
+	for i, file := range f.Files {
 		if m = p.Starts(f, file); p.Job.Deployable != jobs.DeployableGGUF || m.Rotated {
+			continue
+		}
+		_ = m.ReadFile() // Without the file, Ollama has no use for its settings.
+		if why := m.OllamaRefusal(); why != "" {
+			if i < len(f.Files)-1 { // The last file's note follows its commands.
+				pr.Printf("note    %s has no Modelfile, because %s\n", filepath.Base(file.Path), why)
+			}
 			continue
 		}
 		var err error
@@ -261,11 +268,6 @@ func (pr *Printer) PrintTrial(t *writer.Trial) {
 // writeModelfile writes the Modelfile of a GGUF file beside it, and returns its path.
 func writeModelfile(m start.Model) (string, error) {
 	path := start.ModelfileOf(m.Path)
-	if ck, err := model.OpenAny(m.Path); err == nil { // without the file, Ollama has no use for settings
-		g, _ := ck.Generation()
-		m.Sampling = g.Sampling
-		_ = ck.Close() // opened for reading only
-	}
 	old, err := os.ReadFile(path)
 	text, ours := m.ModelfileOver(string(old))
 	switch {
