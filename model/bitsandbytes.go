@@ -21,6 +21,8 @@ func (w *bnb4) bytes() int64 {
 	return int64(n)
 }
 
+func (w *bnb4) scheme() scheme { return scheme{packing: bitsandbytes} }
+
 func (w *bnb4) decodeRows(first, n int, dst []float32) { w.DecodeRows(first, n, dst) }
 
 func (w *bnb4) check(name string) error {

@@ -37,6 +37,9 @@ type Checkpoint struct {
 	inputs  map[string]string             // see RoundedInputs
 	cache   []CachePeaks                  // see CachePeaks
 
+	quantization string        // see Quantization
+	keptExperts  map[int][]int // see WithExperts; nil: all
+
 	pictures  bool     // see Pictures
 	settings  []byte   // config.json, if it is not the file of that name: see textConfig
 	corrected bool     // the metadata differ from the file's: see fromOllama and withoutAbsentMTP

@@ -3,14 +3,10 @@ package model
 import (
 	"encoding/binary"
 	"fmt"
-
-	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/packed"
 )
 
 // compressed holds the weights of a module as stored by compressed-tensors: integers with a scale,
-// and optionally a zero point, for each group of columns of a row, or FP8 E4M3 numbers with a scale
-// for each row.
+// and optionally a zero point, for each group of columns of a row.
 //
 // Packed integers are unsigned, of 4 or 8 bits, the least significant bits first, and each row
 // starts at a 32-bit word. A weight is scale · (code - zero), where zero defaults to 2^(bits-1).
@@ -21,25 +17,36 @@ type compressed struct {
 	bits         int
 	groups, span int  // groups in a row, and columns in a group
 	stride       int  // bytes of a row of codes
-	signed       bool // codes are bytes in two's complement, with a zero of 0
-	float        bool // codes are FP8 E4M3 numbers
+	signed       bool // codes are bytes in two's complement, and so are zero points
 	shared       bool // one scale for all rows
 	codes        []byte
 	scales       Tensor
 	zeros        *Tensor
+	order        []byte // the group of each column as 32-bit words; if it is nil, span decides
 }
 
-// kind returns the type for [Tensor.Type].
-func (w *compressed) kind() string {
-	if w.float {
-		return "F8_E4M3"
-	}
-	return fmt.Sprintf("INT%d", w.bits)
+func (w *compressed) scheme() scheme {
+	return rowScheme(fmt.Sprint("INT", w.bits), w.span, w.cols, w.shared)
 }
+
+// rowScheme returns the scheme of a matrix whose rows have groups of span columns, or that has only
+// one scale.
+func rowScheme(numbers string, span, cols int, shared bool) scheme {
+	s := scheme{numbers: numbers, height: 1, width: span}
+	if span >= cols {
+		s.width = whole
+	}
+	if shared {
+		s.height = whole
+	}
+	return s
+}
+
+func (w *compressed) group(col int) int { return int(binary.LittleEndian.Uint32(w.order[4*col:])) }
 
 // bytes returns the size of all parts.
 func (w *compressed) bytes() int64 {
-	n := int64(len(w.codes)) + w.scales.Bytes()
+	n := int64(len(w.codes)+len(w.order)) + w.scales.Bytes()
 	if w.zeros != nil {
 		n += w.zeros.Bytes()
 	}
@@ -57,6 +64,13 @@ func (w *compressed) decodeRows(first, n int, dst []float32) {
 		w.scales.kind.Decode(scales, w.scales.data[from*w.scales.kind.BlockBytes():][:w.groups*w.scales.kind.BlockBytes()])
 		row := dst[(i-first)*w.cols:][:w.cols]
 		codes := w.codes[i*w.stride:][:w.stride]
+		if w.order != nil {
+			for col := range row {
+				g := w.group(col)
+				w.decodeGroup(row[col:][:1], codes, col, scales[g], w.zero(i, g))
+			}
+			continue
+		}
 		for g, scale := range scales {
 			w.decodeGroup(row[g*w.span:][:w.span], codes, g*w.span, scale, w.zero(i, g))
 		}
@@ -65,8 +79,15 @@ func (w *compressed) decodeRows(first, n int, dst []float32) {
 
 // zero returns the zero point of a group of a row.
 func (w *compressed) zero(i, g int) int32 {
-	if w.zeros == nil {
+	switch {
+	case w.zeros == nil && w.signed:
+		return 0
+	case w.zeros == nil:
 		return 1 << (w.bits - 1)
+	case w.shared:
+		return int32(int8(w.zeros.data[0]))
+	case w.signed:
+		return int32(int8(w.zeros.data[i*w.groups+g]))
 	}
 	word := binary.LittleEndian.Uint32(w.zeros.data[4*(i*w.bits/32*w.groups+g):])
 	return int32(word >> (i * w.bits % 32) & (1<<w.bits - 1))
@@ -75,11 +96,9 @@ func (w *compressed) zero(i, g int) int32 {
 // decodeGroup writes the weights from column first on.
 func (w *compressed) decodeGroup(dst []float32, codes []byte, first int, scale float32, zero int32) {
 	switch {
-	case w.float:
-		packed.DecodeE4M3s(dst, codes[first:], scale)
 	case w.signed:
 		for j, c := range codes[first:][:len(dst)] {
-			dst[j] = scale * float32(int8(c))
+			dst[j] = scale * float32(int32(int8(c))-zero)
 		}
 	case w.bits == 8:
 		for j, c := range codes[first:][:len(dst)] {
@@ -93,18 +112,4 @@ func (w *compressed) decodeGroup(dst []float32, codes []byte, first int, scale f
 	}
 }
 
-// check returns an error that names the first scale or FP8 number that is NaN or infinite.
-func (w *compressed) check(name string) error {
-	if err := w.scales.Check(); err != nil {
-		return err
-	}
-	if !w.float {
-		return nil
-	}
-	for i, c := range w.codes {
-		if c&0x7f == 0x7f {
-			return fault.NotFinite("tensor %s: NaN weight in row %d, column %d", name, i/w.cols, i%w.cols)
-		}
-	}
-	return nil
-}
+func (w *compressed) check(string) error { return w.scales.Check() }

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -126,12 +127,8 @@ func TestCompressedTensorsRefuses(t *testing.T) {
 		"uneven":       {stored(set("x.weight_scale", Tensor{Type: "F16", Shape: []int{8, 3}, data: make([]byte, 48), kind: packed.F16})), ErrMalformed, "[8 3]"},
 		"short scales": {stored(set("x.weight_scale", Tensor{Type: "F16", Shape: []int{4, 1}, data: make([]byte, 8), kind: packed.F16})), ErrMalformed, "[4 1]"},
 		"zeros":        {stored(set("x.weight_zero_point", Tensor{Type: "I32", Shape: []int{2, 1}, data: word(2)})), ErrMalformed, "want I32 and [1 1]"},
-		"order":        {stored(set("x.weight_g_idx", Tensor{Type: "I32", Shape: []int{16}, data: word(16)})), ErrUnsupported, "x.weight_g_idx"},
+		"order":        {stored(set("x.weight_g_idx", Tensor{Type: "I32", Shape: []int{16}, data: bytes.Repeat([]byte{1}, 64)})), ErrMalformed, "x.weight_g_idx"},
 		"both":         {stored(set("x.weight", Tensor{Type: "F16", Shape: []int{1}, data: word(1), kind: packed.F16})), ErrMalformed, "both exist"},
-		"int8 zeros": {map[string]Tensor{
-			"x.weight":            {Name: "x.weight", Type: "I8", Shape: []int{2, 2}, data: word(1)},
-			"x.weight_zero_point": {Name: "x.weight_zero_point", Type: "I8", Shape: []int{2, 1}},
-		}, ErrUnsupported, "zero_point"},
 	} {
 		err := (&Checkpoint{tensors: c.tensors}).decompress([]byte(quantizationOf48))
 		if !errors.Is(err, c.kind) || !strings.Contains(err.Error(), c.want) {
@@ -149,12 +146,12 @@ func TestQuantizationConfig(t *testing.T) {
 		`{"quant_method":"aqlm"}`:                              `method "aqlm"`,
 		`{"quant_method":"awq","version":"GEMV"}`:              `layout "gemv"`,
 		`{"quant_method":"gptq","checkpoint_format":"marlin"}`: `layout "marlin"`,
-		`{"quant_method":"compressed-tensors","quantization_status":"compressed","kv_cache_scheme":{"num_bits":8,"type":"int"}}`:                                      "kv_cache_scheme of type int",
-		`{"quant_method":"compressed-tensors","quantization_status":"compressed","sparsity_config":{"format":"sparse-bitmask"}}`:                                      "sparse-bitmask",
-		`{"quant_method":"compressed-tensors","quantization_status":"compressed","transform_config":{"config_groups":{}}}`:                                            "transform_config",
-		`{"quant_method":"compressed-tensors","quantization_status":"compressed","config_groups":{"g":{}}}`:                                                           "group g without weights",
-		`{"quant_method":"compressed-tensors","quantization_status":"compressed","config_groups":{"g":{"weights":{"num_bits":3,"type":"int"}}}}`:                      "3 bits",
-		`{"quant_method":"compressed-tensors","quantization_status":"compressed","config_groups":{"g":{"weights":{"num_bits":8,"type":"float","strategy":"block"}}}}`: `"block"`,
+		`{"quant_method":"compressed-tensors","quantization_status":"compressed","kv_cache_scheme":{"num_bits":8,"type":"int"}}`:                                    "kv_cache_scheme of type int",
+		`{"quant_method":"compressed-tensors","quantization_status":"compressed","sparsity_config":{"format":"sparse-bitmask"}}`:                                    "sparse-bitmask",
+		`{"quant_method":"compressed-tensors","quantization_status":"compressed","transform_config":{"config_groups":{}}}`:                                          "transform_config",
+		`{"quant_method":"compressed-tensors","quantization_status":"compressed","config_groups":{"g":{}}}`:                                                         "group g without weights",
+		`{"quant_method":"compressed-tensors","quantization_status":"compressed","config_groups":{"g":{"weights":{"num_bits":3,"type":"int"}}}}`:                    "3 bits",
+		`{"quant_method":"compressed-tensors","quantization_status":"compressed","config_groups":{"g":{"weights":{"num_bits":8,"type":"int","strategy":"block"}}}}`: `"block"`,
 	} {
 		if _, err := parseQuantization(json.RawMessage(config)); !errors.Is(err, ErrUnsupported) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want one with %s", config, err, want)

@@ -103,10 +103,10 @@ func (c *Checkpoint) arrange(settings []byte) error {
 	if err := c.fromMLX(); err != nil {
 		return err
 	}
-	if !mlx {
-		if err := c.decompress(settings); err != nil {
-			return adviseQuantized(err)
-		}
+	if mlx {
+		c.quantization = "mlx"
+	} else if err := c.decompress(settings); err != nil {
+		return adviseQuantized(err)
 	}
 	if err := c.checkLayers(); err != nil {
 		return err

@@ -107,7 +107,7 @@ func (v *converter) take(spec TensorSpec, r tensorRow) (sources []Tensor, _ erro
 		}
 		switch {
 		case !ok:
-			return nil, missingIn(v.stored, name, r.gguf == ggmlHead)
+			return nil, missingIn(name, r.gguf == ggmlHead)
 		case !t.decodable(): // before the shape, which packing changes
 			return nil, advise(fault.Unsupported("tensor %s is of type %s", name, t.Type), giveOriginal)
 		case swapped && !slices.Equal(t.Shape, shape):

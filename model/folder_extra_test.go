@@ -25,7 +25,7 @@ func TestExtraTensors(t *testing.T) {
 			wantSameTensors(t, got, want)
 			wantOneWarning(t, got, path.Ext(name))
 		}
-		for _, name := range []string{layer + "mlp.up_proj.pre_quant_scale", layer + "sub_norm.weight", "model.norm.bias"} {
+		for _, name := range []string{layer + "mlp.up_proj.svdquant_lora_a", layer + "sub_norm.weight", "model.norm.bias"} {
 			dir := folder(t)
 			rewrite(t, dir, with(name, "F32", 1))
 			if _, err := OpenAny(dir); !errors.Is(err, ErrUnsupported) {

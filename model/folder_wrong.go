@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/paretopress/paretopress/internal/fault"
 )
@@ -59,14 +58,9 @@ func whatWeights(glob func(pattern string) []string) string {
 }
 
 // missingIn returns the refusal of a folder that lacks a tensor, which may be the head.
-func missingIn(tensors map[string]Tensor, name string, head bool) error {
+func missingIn(name string, head bool) error {
 	err := fault.Malformed("tensor %s is missing", name)
-	_, packed := tensors[strings.TrimSuffix(name, ".weight")+".qweight"]
-	switch {
-	case packed:
-		return advise(fault.Unsupported("tensor %s is packed by GPTQ or AWQ, but config.json does not say so", name),
-			"add its quantization_config with quant_method, bits and group_size, or "+giveOriginal)
-	case head:
+	if head {
 		return advise(err, "if the head is the embedding, set tie_word_embeddings to true in config.json; otherwise save the model again from AutoModelForCausalLM")
 	}
 	return advise(err, "check that config.json belongs to these weights, and that the whole model was saved (save_pretrained of transformers)")

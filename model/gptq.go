@@ -11,40 +11,6 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 )
 
-// The values of quant_method whose modules have the tensors qweight, qzeros and scales.
-const (
-	methodGPTQ = "gptq"
-	methodAWQ  = "awq"
-)
-
-// checkGPTQ refuses the variants of GPTQ and AWQ that arrange their integers for another kernel.
-func (q *quantizationJSON) checkGPTQ() error {
-	known := []string{"", "gptq", "gptq_v2"}
-	if q.Method == methodAWQ {
-		known = []string{"", "gemm"}
-	}
-	if !slices.Contains(known, q.layout()) {
-		return fault.Unsupported("quantization_config of method %q in the layout %q (want %s)",
-			q.Method, q.layout(), strings.Join(known[1:], " or "))
-	}
-	return nil
-}
-
-// layout returns the variant of GPTQ or AWQ, which each tool names under another key.
-func (q *quantizationJSON) layout() string {
-	version, _ := q.Version.(string)
-	format, _ := q.Format.(string)
-	switch {
-	case q.Marlin:
-		return "marlin"
-	case q.Method == methodGPTQ:
-		version = ""
-	case q.Backend == "llm-awq":
-		return "llm-awq"
-	}
-	return strings.ToLower(cmp.Or(version, q.CheckpointFormat, format))
-}
-
 // gptqMatrix is a matrix as GPTQ or AWQ's GEMM layout stores it. A weight is scale · (code - zero).
 // All parts are transposed, and integers are packed into 32-bit words from the lowest bit.
 //
@@ -62,6 +28,15 @@ type gptqMatrix struct {
 
 func (w *gptqMatrix) bytes() int64 {
 	return int64(len(w.codes.data) + len(w.zeros.data) + len(w.scales.data) + len(w.order.data))
+}
+
+func (w *gptqMatrix) scheme() scheme {
+	s := rowScheme(fmt.Sprint("INT", w.bits), w.span, w.cols, false)
+	s.packing = "GPTQ"
+	if w.awq {
+		s.packing = "AWQ"
+	}
+	return s
 }
 
 func (w *gptqMatrix) check(string) error { return w.scales.Check() }
@@ -86,6 +61,23 @@ func (w *gptqMatrix) group(col int) int {
 	return int(binary.LittleEndian.Uint32(w.order.data[4*col:]))
 }
 
+// code returns the stored integer of a weight.
+func (w *gptqMatrix) code(row, col int) int {
+	if w.awq {
+		return w.integer(w.codes.data[4*col*words(w.rows, w.bits):], 1, row)
+	}
+	return w.integer(w.codes.data[4*row:], w.rows, col)
+}
+
+// zero returns the zero point of a group of a row.
+func (w *gptqMatrix) zero(row, group int) int {
+	if w.zeros.Name == "" {
+		return 1 << (w.bits - 1)
+	}
+	stored := w.integer(w.zeros.data[4*group*words(w.rows, w.bits):], 1, row)
+	return (stored + w.zeroOffset) & (1<<w.bits - 1)
+}
+
 func (w *gptqMatrix) decodeRows(first, n int, dst []float32) {
 	const tile = 16 // Neighbouring rows share cache lines, so they are decoded together.
 	for r := 0; r < n; r += tile {
@@ -94,39 +86,34 @@ func (w *gptqMatrix) decodeRows(first, n int, dst []float32) {
 }
 
 func (w *gptqMatrix) decodeTile(first, n int, dst []float32) {
-	groups, size, line := w.scales.Rows(), w.scales.kind.BlockBytes(), 4*words(w.rows, w.bits)
-	scales, zeros := make([]float32, groups*n), slices.Repeat([]int{1 << (w.bits - 1)}, groups*n)
+	groups, size := w.scales.Rows(), w.scales.kind.BlockBytes()
+	scales, zeros := make([]float32, groups*n), make([]int, groups*n)
 	for g := range groups {
 		w.scales.kind.Decode(scales[g*n:][:n], w.scales.data[(g*w.rows+first)*size:][:n*size])
-		if w.zeros.Name == "" {
-			continue
-		}
 		for r := range n {
-			zeros[g*n+r] = (w.integer(w.zeros.data[g*line:], 1, first+r) + w.zeroOffset) & (1<<w.bits - 1)
+			zeros[g*n+r] = w.zero(first+r, g)
 		}
 	}
 	for col := range w.cols {
 		at := w.group(col) * n
 		for r := range n {
-			var code int
-			if w.awq {
-				code = w.integer(w.codes.data[col*line:], 1, first+r)
-			} else {
-				code = w.integer(w.codes.data[4*(first+r):], w.rows, col)
-			}
-			dst[r*w.cols+col] = scales[at+r] * float32(code-zeros[at+r])
+			dst[r*w.cols+col] = scales[at+r] * float32(w.code(first+r, col)-zeros[at+r])
 		}
 	}
 }
 
-// inferSizes sets the sizes from the shapes, since a module may override those of config.json.
-// It reports whether the parts fit together.
-func (w *gptqMatrix) inferSizes() bool {
+// inferSizes sets the packing and the sizes from the shapes, since a module may override the
+// settings, and since they may be wrong. It reports whether the parts fit together.
+func (w *gptqMatrix) inferSizes(declared []scheme) bool {
 	if len(w.codes.Shape) != 2 || len(w.scales.Shape) != 2 || !w.scales.kind.Known() || len(w.scales.data) == 0 {
 		return false
 	}
 	groups := w.scales.Rows()
 	w.rows = w.scales.Cols()
+	w.awq = w.codes.Cols() != w.rows
+	if n := elements(w.order.Shape); len(w.order.Shape) == 1 && n > 0 && words(n, w.bits) != w.codes.Rows() && !w.awq {
+		w.bits = 32 * w.codes.Rows() / n
+	}
 	if len(w.zeros.Shape) == 2 && w.zeros.Cols() != words(w.rows, w.bits) {
 		w.bits = 32 * w.zeros.Cols() / w.rows
 	}
@@ -146,8 +133,9 @@ func (w *gptqMatrix) inferSizes() bool {
 	if w.cols < groups || !fits(w.codes, codes...) || !fits(w.zeros, groups, line) || !fits(w.order, w.cols) {
 		return false
 	}
-	if w.span < 1 || (w.cols-1)/w.span+1 != groups {
-		w.span = w.cols / groups
+	w.span = groupSize(w.cols, groups, declared)
+	if groups > 1 && allZero(w.order.data) { // Some tools save g_idx without filling it in.
+		w.order = Tensor{}
 	}
 	for col := range w.cols {
 		if w.group(col) >= groups {
@@ -157,8 +145,26 @@ func (w *gptqMatrix) inferSizes() bool {
 	return true
 }
 
+// groupSize returns the number of columns in a group. The last group may be shorter, so the shapes
+// alone do not always show it.
+func groupSize(cols, groups int, declared []scheme) int {
+	for _, s := range declared {
+		if s.width > 0 && blocksIn(cols, s.width) == groups {
+			return s.width
+		}
+	}
+	for size := 128; size >= 16; size /= 2 {
+		if blocksIn(cols, size) == groups {
+			return size
+		}
+	}
+	return cols / groups
+}
+
 // decompressGPTQ replaces the parts of each GPTQ or AWQ module by one tensor.
 func (c *Checkpoint) decompressGPTQ(q *quantizationJSON) error {
+	var inGPTQ []*gptqMatrix
+	declared := q.schemes()
 	for _, name := range slices.Sorted(maps.Keys(c.tensors)) {
 		module, ok := strings.CutSuffix(name, ".qweight")
 		if !ok {
@@ -166,20 +172,22 @@ func (c *Checkpoint) decompressGPTQ(q *quantizationJSON) error {
 		}
 		w := &gptqMatrix{
 			codes: c.remove(name), zeros: c.remove(module + ".qzeros"), scales: c.remove(module + ".scales"),
-			order: c.remove(module + ".g_idx"), bits: cmp.Or(q.Bits, 4), span: q.GroupSize, awq: q.Method == methodAWQ,
+			order: c.remove(module + ".g_idx"), bits: cmp.Or(q.Bits, 4),
 		}
-		if !w.awq && q.layout() != "gptq_v2" {
-			w.zeroOffset = 1
+		if !w.inferSizes(declared) {
+			return fault.Unsupported("tensor %s (%s %v) with scales %v, qzeros %v and g_idx %v is not in the layout of "+
+				"GPTQ or AWQ", name, w.codes.Type, w.codes.Shape, w.scales.Shape, w.zeros.Shape, w.order.Shape)
 		}
-		if !w.inferSizes() {
-			return fault.Unsupported("tensor %s (%s %v) with scales %v, qzeros %v and g_idx %v is not in the layout of %s",
-				name, w.codes.Type, w.codes.Shape, w.scales.Shape, w.zeros.Shape, w.order.Shape, strings.ToUpper(q.Method))
+		if !w.awq {
+			w.zeroOffset, inGPTQ = q.zeroOffset(), append(inGPTQ, w)
 		}
 		weight := module + weightSuffix
 		c.tensors[weight] = Tensor{
-			Name: weight, Shape: []int{w.rows, w.cols}, Type: fmt.Sprintf("INT%d", w.bits), kind: notDecoded, compressed: w,
+			Name: weight, Shape: []int{w.rows, w.cols}, Type: w.scheme().numbers, kind: notDecoded, compressed: w,
 		}
 	}
+	c.checkZeros(q, inGPTQ)
+	c.checkOrder(q, inGPTQ)
 	return nil
 }
 
@@ -188,5 +196,5 @@ func (c *Checkpoint) decompressGPTQ(q *quantizationJSON) error {
 func (c *Checkpoint) emptyGPTQBias(name string) bool {
 	module, bias := strings.CutSuffix(name, ".bias")
 	_, quantized := c.tensors[module+weightSuffix].compressed.(*gptqMatrix)
-	return bias && quantized && !slices.ContainsFunc(c.tensors[name].data, func(b byte) bool { return b != 0 })
+	return bias && quantized && allZero(c.tensors[name].data)
 }

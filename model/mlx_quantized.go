@@ -98,7 +98,7 @@ func (w mlxGroups) tensor(cols int) (Tensor, error) {
 // bfloat16. That would move them off their grid, and can change which experts a token passes.
 func (t Tensor) needsFloat32() bool {
 	switch t.compressed.(type) {
-	case affine, mlxGroups, *gptqMatrix, modelOptFP4:
+	case affine, mlxGroups, *gptqMatrix, fp4Matrix, rowPairs, scaledColumns:
 		return true
 	}
 	return t.exact

@@ -7,69 +7,81 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/packed"
 )
 
-// methodModelOpt is the quant_method of NVIDIA's Model Optimizer.
-const methodModelOpt = "modelopt"
-
-// scaledByModelOpt reports whether a matrix has ModelOpt's single scale. Its earlier versions write
-// no quantization_config, so only the tensors show it.
-func (c *Checkpoint) scaledByModelOpt() bool {
-	for name, t := range c.tensors {
-		scale := strings.HasSuffix(name, ".weight_scale") || strings.HasSuffix(name, ".weight_scale_2")
-		if scale && elements(t.Shape) == 1 {
-			return true
-		}
-	}
-	return false
+// rowPairs is a matrix of ModelOpt's signed 4-bit integers. A byte has a weight of an even row in its
+// lower half, and the weight below it in its upper half.
+type rowPairs struct {
+	codes  Tensor // [rows/2, cols]
+	scales Tensor // [rows, groups]
 }
 
-// checkModelOpt refuses the algorithms whose weights are neither in NVFP4 nor in plain FP8.
-func (q *quantizationJSON) checkModelOpt() error {
-	if !slices.Contains([]string{"", "FP8", "NVFP4", "W4A16_NVFP4", "MIXED_PRECISION"}, q.Algorithm) {
-		return fault.Unsupported("ModelOpt quant_algo %q (want NVFP4 or FP8)", q.Algorithm)
+func (w rowPairs) bytes() int64       { return w.codes.Bytes() + w.scales.Bytes() }
+func (w rowPairs) check(string) error { return w.scales.Check() }
+func (w rowPairs) span() int          { return w.codes.Cols() / w.scales.Cols() }
+func (w rowPairs) scheme() scheme     { return rowScheme("INT4", w.span(), w.codes.Cols(), false) }
+
+func (w rowPairs) decodeRows(first, n int, dst []float32) {
+	cols, span, scales := w.codes.Cols(), w.span(), make([]float32, w.scales.Cols())
+	for i := range n {
+		row := first + i
+		w.scales.DecodeRows(row, 1, scales)
+		for col, pair := range w.codes.data[row/2*cols:][:cols] {
+			code := int8(pair>>(row%2*4)<<4) >> 4
+			dst[i*cols+col] = scales[col/span] * float32(code)
+		}
+	}
+}
+
+// decompressRowPairs joins the integers of ModelOpt's AWQ with their scales.
+func (c *Checkpoint) decompressRowPairs(codes Tensor) error {
+	scales := c.remove(codes.Name + "_scale")
+	if len(codes.Shape) != 2 || len(scales.Shape) != 2 || len(codes.data) == 0 || len(scales.data) == 0 ||
+		codes.Cols()%scales.Cols() != 0 {
+		return fault.Malformed("tensor %s has shape %v for packed weights of shape %v", scales.Name, scales.Shape, codes.Shape)
+	}
+	delete(c.tensors, codes.Name+"_scale_2") // W4A8 kernels need it only for their products in FP8.
+	c.tensors[codes.Name] = Tensor{
+		Name: codes.Name, Shape: []int{scales.Rows(), codes.Cols()}, Type: "INT4", kind: notDecoded,
+		compressed: rowPairs{codes, scales},
 	}
 	return nil
 }
 
-// modelOptFP4 is a matrix in MLX's nvfp4 mode, times one factor.
-type modelOptFP4 struct {
-	mlxGroups
-	factor Tensor
-}
+// scaledColumns is a matrix with a factor for each column.
+type scaledColumns struct{ matrix, factors Tensor }
 
-func (w modelOptFP4) check(name string) error {
-	return cmp.Or(w.mlxGroups.check(name), w.factor.Check())
-}
+func (w scaledColumns) bytes() int64       { return w.matrix.Bytes() + w.factors.Bytes() }
+func (w scaledColumns) check(string) error { return cmp.Or(w.matrix.Check(), w.factors.Check()) }
 
-func (w modelOptFP4) decodeRows(first, n int, dst []float32) {
-	var factor [1]float32
-	packed.F32.Decode(factor[:], w.factor.data)
-	w.mlxGroups.decodeRows(first, n, dst)
-	for i := range n * w.group * w.scales.Cols() {
-		dst[i] *= factor[0]
+func (w scaledColumns) decodeRows(first, n int, dst []float32) {
+	factors := make([]float32, w.matrix.Cols())
+	w.factors.kind.Decode(factors, w.factors.data)
+	w.matrix.DecodeRows(first, n, dst)
+	for row := range slices.Chunk(dst[:n*len(factors)], len(factors)) {
+		for col, factor := range factors {
+			row[col] *= factor
+		}
 	}
 }
 
-// decompressModelOpt joins each matrix in NVFP4 or FP8 with its scales.
-func (c *Checkpoint) decompressModelOpt() error {
-	const group = 16
+// foldInputScales moves ModelOpt's pre_quant_scale into the weights. AWQ and SmoothQuant multiply a
+// module's inputs by it, which is the same as multiplying the matrix's columns.
+func (c *Checkpoint) foldInputScales() error {
 	for _, name := range slices.Sorted(maps.Keys(c.tensors)) {
-		codes := c.tensors[name]
-		if codes.Type != "U8" || c.tensors[name+"_scale"].Name == "" {
+		module, ok := strings.CutSuffix(name, ".pre_quant_scale")
+		t := c.tensors[module+weightSuffix]
+		if !ok || t.Name == "" || !t.decodable() {
 			continue
 		}
-		scales, factor := c.remove(name+"_scale"), c.remove(name+"_scale_2")
-		if scales.Type != "F8_E4M3" || factor.Type != "F32" || elements(factor.Shape) != 1 || len(scales.Shape) != 2 ||
-			!slices.Equal(codes.Shape, []int{scales.Rows(), scales.Cols() * group / 2}) {
-			return fault.Unsupported("tensor %s of shape %v, with %s scales of shape %v, is not in ModelOpt's NVFP4 layout",
-				name, codes.Shape, scales.Type, scales.Shape)
+		factors := c.remove(name)
+		if !factors.kind.Known() || t.Cols() == 0 || elements(factors.Shape) != t.Cols() {
+			return fault.Malformed("tensor %s is of type %s and shape %v, want a factor for each of %d columns",
+				name, factors.Type, factors.Shape, t.Cols())
 		}
-		rows, cols := scales.Rows(), scales.Cols()*group
-		codes.Shape = []int{rows, words(cols, 4)} // MLX counts the same bytes as words.
-		w := modelOptFP4{mlxGroups{codes: codes, scales: scales, mode: "nvfp4", bits: 4, group: group}, factor}
-		c.tensors[name] = Tensor{Name: name, Shape: []int{rows, cols}, Type: "NVFP4", kind: notDecoded, compressed: w}
+		c.tensors[t.Name] = Tensor{
+			Name: t.Name, Shape: t.Shape, Type: t.Type, kind: notDecoded, compressed: scaledColumns{t, factors},
+		}
 	}
-	return c.decompressFP8(nil)
+	return nil
 }

@@ -15,7 +15,7 @@ var unread = []string{
 	".rotary_emb.inv_freq",            // follow from the configuration; old versions of transformers stored them
 	".attn.bias", ".attn.masked_bias", // GPT-2's causal masks
 	// How activations were rounded, see [Checkpoint.RoundedInputs].
-	".input_scale", ".input_zero_point", ".output_scale", ".output_zero_point",
+	".input_scale", ".input_global_scale", ".input_zero_point", ".output_scale", ".output_zero_point",
 }
 
 // unreadGGUF is like [unread] for the names in GGUF files. Unlike llama.cpp's "rope_freqs", which
