@@ -57,8 +57,10 @@ func (p *planner) addTensors() error {
 		for _, t := range storedTensors(p.ck) {
 			p.stored[t.name] = *t
 		}
-	} else if factors := c.RopeFactors(); factors != nil {
-		p.add(&tensor{name: "rope_freqs.weight", shape: []int{len(factors)}, content: vector(factors)})
+	} else {
+		for _, t := range c.RopeTensors() {
+			p.add(&tensor{name: t.Name, shape: t.Shape, content: vector(model.Decode(t.Weights()).Data)})
+		}
 	}
 	for _, want := range c.Tensors() {
 		if err := p.addTensor(want); err != nil {

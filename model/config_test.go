@@ -75,7 +75,7 @@ var badConfigs = []struct {
 	{`"hidden_act":"gelu"`, `hidden_act "gelu"`, ErrUnsupported},
 	{`"mlp_bias":true`, `mlp_bias`, ErrUnsupported},
 	{`"partial_rotary_factor":0.5`, `partial_rotary_factor`, ErrUnsupported},
-	{`"rope_scaling":{"rope_type":"longrope","factor":4}`, `rope scaling of type "longrope"`, ErrUnsupported},
+	{`"rope_scaling":{"rope_type":"mystery","factor":4}`, `rope scaling of type "mystery"`, ErrUnsupported},
 	{`"rope_scaling":{"rope_type":"yarn","factor":0}`, `yarn rope scaling has factor 0`, ErrMalformed},
 	{`"rope_scaling":{"rope_type":"linear","factor":4},"rope_parameters":{"rope_theta":500000}`, `rope_scaling is set together with rope_parameters`, ErrMalformed},
 	{`"rope_scaling":{"factor":4}`, `no rope_type`, ErrMalformed},

@@ -46,6 +46,9 @@ type family struct {
 	// transposedExperts is set if published checkpoints store each matrix in a stack of experts
 	// column after column. As in transformers, the shape tells whether a checkpoint does.
 	transposedExperts bool
+	// ropeTensors is set if llama.cpp reads the factors of a rope scaling from tensors for the family.
+	// Llama 3's scaling and LongRoPE need that.
+	ropeTensors bool
 	// yarnMultiplier is set if llama.cpp reads rope.scaling.yarn_log_multiplier for the family.
 	yarnMultiplier bool
 

@@ -82,12 +82,14 @@ func gemma3Rope(p *params) {
 	var ropes layerRopes
 	if p.dir == fromJSON && p.get("rope_parameters", &ropes) {
 		p.readRopeJSON(ropes.Full)
+		p.extendPositions()
 		p.LocalTheta = or(ropes.Sliding.Theta, p.LocalTheta)
 	} else {
 		p.ropeScaling()
 	}
-	if s := p.RopeScaling; s != nil && p.dir == fromJSON {
-		p.unsupportedIf(s.Type != "linear", "rope scaling of type %q (default and linear are supported for Gemma 3)", s.Type)
+	if s := p.RopeScaling; s != nil && s.Type == "yarn" && p.dir == toGGUF {
+		// llama.cpp would apply the difference to the layers with a sliding window too.
+		p.notInLlamaCpp(math.Abs(s.Attention-yarnAttention(s.Factor, 1)) > 1e-4, "YaRN with an attention_factor of its own")
 	}
 }
 

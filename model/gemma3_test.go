@@ -50,7 +50,7 @@ func TestGemma3Config(t *testing.T) {
 		`"sliding_window":512`:   `"layer_types":["full_attention","full_attention","sliding_attention","full_attention","sliding_attention","full_attention","chunked_attention"]`,
 		`"rope_theta":1000000.0`: `"final_logit_softcapping":30.0`,
 		`"head_dim":16`:          `"head_dim":16,"hidden_activation":"silu"`,
-		`"vocab_size":100`:       `"vocab_size":100,"rope_scaling":{"rope_type":"yarn","factor":2.0}`,
+		`"vocab_size":100`:       `"vocab_size":100,"rope_scaling":{"rope_type":"proportional"}`,
 	} {
 		if _, err := ParseConfig([]byte(strings.Replace(gemma3JSONText, from, to, 1))); !errors.Is(err, ErrUnsupported) {
 			t.Errorf("%s: %v", to, err)

@@ -23,7 +23,7 @@ var gemma4 = family{
 		TieEmbeddings: true, QKNorm: true, ValueNorm: true, NormAfter: true, LayerScale: true, Activation: GELU, AttentionScale: 1,
 	},
 	aliases: map[string]string{"num_experts_per_tok": "top_k_experts"},
-	params:  gemma4Params, block: gemma4Block, tensors: gemma4Tensors,
+	params:  gemma4Params, block: gemma4Block, tensors: gemma4Tensors, ropeTensors: true,
 	mlx: &mlxFamily{experts: "experts.switch_glu", settings: func(c Config, o *ordered.Object) error {
 		return c.notInMLX(o.Get("per_layer_config") != nil, "a different number of key-value heads in layers with full attention")
 	}},

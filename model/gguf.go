@@ -50,13 +50,14 @@ func (c *Checkpoint) renameGGUF(g *gguf.File, tensors []Tensor) (err error) {
 		return err
 	}
 	var odd []string
+	ofRope := byName(c.config.RopeTensors())
 	for _, t := range tensors {
 		if module, ok := strings.CutSuffix(t.Name, scaleSuffix); ok && c.config.fromGGML(module+".weight") != "" {
 			return fault.Unsupported("tensor %s: a matrix with a scale beside its blocks", t.Name)
 		}
 		name := c.config.fromGGML(t.Name)
 		switch {
-		case t.Name == ropeFreqs || endsInAny(t.Name, unreadGGUF):
+		case ofRope[t.Name].Name != "" || endsInAny(t.Name, unreadGGUF):
 			continue
 		case forPictures(t.Name):
 			c.pictures = true

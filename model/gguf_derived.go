@@ -2,21 +2,29 @@ package model
 
 import "slices"
 
-// derivedTensors returns the vectors that a GGUF file has in place of parameters of config.json.
-// They are not weights, so they are neither trained nor stored in a checkpoint.
-func (c Config) derivedTensors() (list []Tensor) {
-	add := func(name string, x []float32) {
-		t := vectorOf(x)
-		t.Name = name
-		list = append(list, t)
-	}
+// RopeTensors returns the float32 vectors in which a GGUF file stores the factors of the model's rope
+// scaling. It returns nil if there is no scaling, or if keys express it.
+func (c Config) RopeTensors() []Tensor {
 	if factors := c.RopeFactors(); factors != nil {
-		add(ropeFreqs, factors)
+		return []Tensor{namedVector(ropeFreqs, factors)}
 	}
 	if s := c.RopeScaling; s != nil && s.LongFactors != nil {
-		add(ropeLong, s.LongFactors)
-		add(ropeShort, s.Factors)
+		return []Tensor{namedVector(ropeLong, s.LongFactors), namedVector(ropeShort, s.Factors)}
 	}
+	return nil
+}
+
+func namedVector(name string, x []float32) Tensor {
+	t := vectorOf(x)
+	t.Name = name
+	return t
+}
+
+// derivedTensors returns the vectors that a GGUF file has in place of parameters of config.json.
+// They are not weights, so they are neither trained nor stored in a checkpoint.
+func (c Config) derivedTensors() []Tensor {
+	list := c.RopeTensors()
+	add := func(name string, x []float32) { list = append(list, namedVector(name, x)) }
 	for b := 0; b < c.Layers && c.QueryNormScale != 0; b++ {
 		add(ggml.of(b, "attn_q_norm.weight"), slices.Repeat([]float32{float32(c.QueryNormScale)}, c.HeadDim))
 		add(ggml.of(b, "attn_k_norm.weight"), slices.Repeat([]float32{1}, c.HeadDim))

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/paretopress/paretopress/internal/modeltest"
+	"github.com/paretopress/paretopress/model/gguf"
 )
 
 // tinyGemma returns the GGUF file of a Gemma 3 of 12 layers.
@@ -131,5 +132,24 @@ func TestOllama(t *testing.T) {
 	}
 	if c := ck.Config(); c.RopeTheta != 5e5 || c.LocalTheta != 300 || c.RopeScaling != nil {
 		t.Errorf("%+v", c)
+	}
+}
+
+// TestOllamaCapDoesNotDependOnSize checks that only the default of Ollama's first converter is ignored.
+func TestOllamaCapDoesNotDependOnSize(t *testing.T) {
+	for key, ignored := range map[string]bool{"gemma3.rope.global.freq_base": true, "gemma3.rope.local.freq_base": false} {
+		for _, blocks := range []uint32{2, 26} {
+			g := tinyGemma()
+			g.Set("gemma3.block_count", blocks)
+			g.Set("gemma3.final_logit_softcapping", float32(30))
+			g.Set(key, float32(1e4))
+			file, err := gguf.Parse(g.Bytes())
+			if err != nil {
+				t.Fatal(err)
+			}
+			if has := fromOllama(file).Has("gemma3.final_logit_softcapping"); has == ignored {
+				t.Errorf("%s with %d blocks: the cap stays: %v, want %v", key, blocks, has, !ignored)
+			}
+		}
 	}
 }

@@ -46,7 +46,8 @@ func fromOllama(g *gguf.File) *gguf.File {
 	if context, _ := g.Int(arch+"context_length", 0); context >= 1<<17 && !g.Has(arch+"rope.scaling.type") { // all sizes but the two smallest
 		changes[arch+"rope.scaling.type"], changes[arch+"rope.scaling.factor"] = "linear", float32(8)
 	}
-	if blocks, _ := g.Int(arch+"block_count", 0); blocks == 26 { // the model of 1B has a cap in the file that it was not trained with
+	// The converter that wrote the key global also wrote a cap of 30 for models that have none.
+	if g.Has(global) && float(arch+"final_logit_softcapping", 0) == 30 {
 		changes[arch+"final_logit_softcapping"] = nil
 	}
 	return withoutExtraTokens(g.With(changes))

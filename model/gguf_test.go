@@ -161,7 +161,7 @@ func hostileGGUF() map[string][]byte {
 		"expert_used_count is missing":      set("llama.expert_count", uint32(8)),
 		"value_length 4 (want 2)":           set("llama.attention.value_length", uint32(4)),
 		"rope.dimension_count 1 (want 2)":   set("llama.rope.dimension_count", uint32(1)),
-		"rope scaling of type \"longrope\"": set("llama.rope.scaling.type", "longrope"),
+		"rope scaling of type \"mystery\"": set("llama.rope.scaling.type", "mystery"),
 		"has 2 numbers for 1 layers":        set("llama.feed_forward_length", []int32{3, 4}),
 		"tensor token_embd.weight is missing": change(func(g *modeltest.GGUF) {
 			g.Tensor("token_embd.weight").Name = "else"

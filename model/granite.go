@@ -19,7 +19,7 @@ var granite = family{
 		p.ignore("ssm.", "mamba_", "time_step_", "shared_intermediate_size", "position_embedding_type",
 			"normalization_function", "layer_types", "num_experts_per_tok", "num_local_experts")
 	},
-	block: denseBlock,
+	block: denseBlock, ropeTensors: true,
 	tensors: slices.Concat(llamaTensors, []tensorRow{
 		{gguf: "ffn_gate", checkpoint: "shared_mlp.input_linear", half: 1},
 		{gguf: "ffn_up", checkpoint: "shared_mlp.input_linear", half: 2},

@@ -18,7 +18,7 @@ var graniteMoE = family{
 		graniteParams(p)
 		p.mixture("num_local_experts")
 	},
-	block: mixtureBlock,
+	block: mixtureBlock, ropeTensors: true,
 	tensors: slices.Concat(llamaTensors,
 		routerTensors("block_sparse_moe.router.layer", "block_sparse_moe.router"),
 		stackedExperts("block_sparse_moe.input_linear.weight", "block_sparse_moe.output_linear.weight"),

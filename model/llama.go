@@ -14,7 +14,7 @@ var llama = family{
 		p.attentionBias()
 		p.row(param{json: "mlp_bias", only: false})
 	},
-	block: denseBlock, tensors: llamaTensors, mlx: &mlxFamily{},
+	block: denseBlock, tensors: llamaTensors, mlx: &mlxFamily{}, ropeTensors: true,
 }
 
 // llamaParams lists the parameters of Llama and its close relatives, except the rope scaling.

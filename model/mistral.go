@@ -11,5 +11,5 @@ var mistral = family{
 		p.ropeScaling()
 		p.row(param{json: "sliding_window", value: &p.SlidingWindow, def: 4096, null: 0})
 	},
-	block: denseBlock, tensors: llamaTensors, mlx: &mlxFamily{},
+	block: denseBlock, tensors: llamaTensors, mlx: &mlxFamily{}, ropeTensors: true,
 }

@@ -1,7 +1,5 @@
 package model
 
-import "cmp"
-
 // mistral3 is Ministral 3, and the text model of Mistral Small 3.1 and its successors. Ministral 3
 // adds YaRN to Mistral, and queries that grow with their position. Its class can express both
 // models, so both are exported as ministral3.
@@ -11,7 +9,7 @@ var mistral3 = family{
 	types:   []string{"ministral3", "mistral3"},
 	classes: []string{"Ministral3ForCausalLM", "Mistral3ForConditionalGeneration"}, gguf: "mistral3",
 	defaults: Config{KVHeads: 8, HeadDim: 128, MaxPositions: 262144, NormEps: 1e-5, RopeTheta: 1e4, PairedHeads: true},
-	params:   mistral3Params, block: denseBlock, tensors: llamaTensors, mlx: &mlxFamily{}, yarnMultiplier: true,
+	params:   mistral3Params, block: denseBlock, tensors: llamaTensors, mlx: &mlxFamily{}, yarnMultiplier: true, ropeTensors: true,
 }
 
 func mistral3Params(p *params) {
@@ -45,8 +43,10 @@ func mistral3Params(p *params) {
 func writeMinistral3Rope(p *params, s RopeScaling) {
 	rope := p.ropeParameters()
 	rope.Set("llama_4_scaling_beta", pythonFloat(s.QueryGrowth))
-	rope.Set("original_max_position_embeddings", cmp.Or(s.OriginalMaxPositions, p.MaxPositions))
-	if s.Attention == 1 { // The published models say it in this way, which mlx-lm understands too.
+	if rope.Get("original_max_position_embeddings") == nil {
+		rope.Set("original_max_position_embeddings", p.MaxPositions)
+	}
+	if s.Type == "yarn" && s.Attention == 1 { // The published models say it in this way, which mlx-lm understands too.
 		rope.Remove("attention_factor")
 		rope.Set("mscale", pythonFloat(1))
 		rope.Set("mscale_all_dim", pythonFloat(1))

@@ -26,7 +26,7 @@ var mixtral = family{
 				"since llama.cpp has none for this architecture: results differ in longer texts", window))
 		}
 	},
-	block: mixtureBlock,
+	block: mixtureBlock, ropeTensors: true,
 	tensors: slices.Concat(llamaTensors,
 		routerTensors("block_sparse_moe.gate", "mlp.gate"),
 		separateExperts("block_sparse_moe.experts", "w1", "w3", "w2"), separateExperts("mlp.experts", "w1", "w3", "w2"),

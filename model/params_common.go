@@ -16,7 +16,6 @@ func (p *params) common() {
 	p.normEps()
 	p.ropeBase()
 	p.ropeScaling()
-	p.unsupportedIf(p.dir == fromJSON && p.RopeFactors() != nil, `rope scaling of type "llama3" in architecture %s`, p.Arch)
 }
 
 // sizes lists the numbers that the shapes of the tensors follow from, and the activation.

@@ -40,14 +40,21 @@ func (p *params) readLongRope(s RopeScaling) {
 	p.RopeTheta = p.rounded(or(r.Theta, p.RopeTheta))
 	switch r.kind() {
 	case "", "default":
-	case "longrope", "su": // The first checkpoints of Phi-3 call it su.
-		p.notInLlamaCpp(r.ShortScale != 0 || r.LongScale != 0, "short_mscale or long_mscale")
-		factor := or(r.Factor, float64(p.MaxPositions)/float64(s.OriginalMaxPositions))
-		s.Attention = p.rounded(or(r.Attention, longRopeAttention(factor, s.OriginalMaxPositions)))
-		s.Factors, s.LongFactors = or(r.Short, nil), or(r.Long, nil)
-		p.RopeScaling = &s
+	case "longrope", "su", "yarn": // The first checkpoints of Phi-3 use the other two names for it.
+		p.unsupportedIf(r.kind() == "yarn" && r.Short == nil, "YaRN, which transformers lacks for %s", p.Arch)
+		p.RopeScaling = p.longRopeOf(r, s.OriginalMaxPositions)
 	default:
 		p.unsupportedIf(true, "rope scaling of type %q (default and longrope are supported for %s)", r.kind(), p.Arch)
+	}
+}
+
+// longRopeOf returns the scaling that config.json describes, with the defaults of transformers.
+func (p *params) longRopeOf(r ropeJSON, original int) *RopeScaling {
+	p.notInLlamaCpp(r.ShortScale != 0 || r.LongScale != 0, "short_mscale or long_mscale")
+	factor := or(r.Factor, float64(p.MaxPositions)/float64(original))
+	return &RopeScaling{
+		Type: "longrope", OriginalMaxPositions: original, Factors: or(r.Short, nil), LongFactors: or(r.Long, nil),
+		Attention: p.rounded(or(r.Attention, longRopeAttention(factor, original))),
 	}
 }
 
@@ -73,7 +80,7 @@ func longRopeAttention(factor float64, original int) float64 {
 // follows from the context lengths.
 func (c Config) ownLongRopeAttention() bool {
 	s := c.RopeScaling
-	if s == nil {
+	if s == nil || s.Type != "longrope" {
 		return false
 	}
 	factor := float64(c.MaxPositions) / float64(s.OriginalMaxPositions)

@@ -106,19 +106,34 @@ func (p *params) ropeScaling() {
 	case fromGGUF:
 		p.readRopeKeys()
 	case toGGUF:
-		if s := p.RopeScaling; s != nil && p.RopeFactors() == nil {
-			p.ropeKeys(*s)
-		}
+		p.writeRopeKeys()
 	}
 	p.extendPositions()
 }
 
-// ropeKeys reads or writes the GGUF keys of a linear or YaRN scaling.
+// writeRopeKeys writes the GGUF keys of a scaling. Its factors go into [Config.RopeTensors].
+func (p *params) writeRopeKeys() {
+	s := p.RopeScaling
+	if s == nil {
+		return
+	}
+	p.notInLlamaCpp(p.RopeTensors() != nil && !p.of.ropeTensors, "rope scaling of type %q", s.Type)
+	if p.RopeFactors() == nil {
+		p.ropeKeys(*s)
+	}
+}
+
+// ropeKeys reads or writes the GGUF keys of a linear, YaRN or LongRoPE scaling.
 func (p *params) ropeKeys(s RopeScaling) *RopeScaling {
-	p.rows([]param{
-		{gguf: "rope.scaling.type", value: &s.Type, ggufDef: "none"},
-		{gguf: "rope.scaling.factor", value: &s.Factor, ggufDef: 0.0},
-	})
+	p.row(param{gguf: "rope.scaling.type", value: &s.Type, ggufDef: "none"})
+	if s.Type == "longrope" {
+		p.rows([]param{
+			{gguf: "rope.scaling.original_context_length", value: &s.OriginalMaxPositions, ggufDef: p.MaxPositions},
+			{gguf: "rope.scaling.attn_factor", value: &s.Attention, ggufDef: 1.0},
+		})
+		return &s
+	}
+	p.row(param{gguf: "rope.scaling.factor", value: &s.Factor, ggufDef: 0.0})
 	if s.Type != "yarn" {
 		p.row(param{gguf: "rope.scaling.attn_factor", only: 1.0, optional: true})
 		return &s
@@ -153,10 +168,14 @@ func (p *params) readRopeKeys() {
 	s := p.ropeKeys(RopeScaling{})
 	p.get("rope.scale_linear", &s.Factor) // its old name
 	_, hasFreqs := p.tensors[ropeFreqs]
-	p.unsupportedIf(!slices.Contains([]string{"none", "linear", "yarn"}, s.Type),
-		"rope scaling of type %q (linear and yarn are supported, and tensor %s)", s.Type, ropeFreqs)
+	p.unsupportedIf(!slices.Contains([]string{"none", "linear", "yarn", "longrope"}, s.Type),
+		"rope scaling of type %q (linear, yarn and longrope are supported, and tensor %s)", s.Type, ropeFreqs)
 	p.unsupportedIf(s.Type != "none" && hasFreqs, "%s rope scaling together with tensor %s", s.Type, ropeFreqs)
 	switch {
+	case s.Type == "longrope":
+		p.unsupportedIf(!p.hasTensor(ropeShort), "longrope scaling without tensor %s", ropeShort)
+		s.Factors, s.LongFactors = p.vector(ropeShort), p.vector(ropeLong)
+		p.RopeScaling = s
 	case s.Type != "none":
 		p.RopeScaling = s
 	case s.Factor > 0 && s.Factor != 1:

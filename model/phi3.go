@@ -1,7 +1,6 @@
 package model
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/paretopress/paretopress/internal/ordered"
@@ -41,7 +40,6 @@ var phi3 = family{
 		{gguf: "ffn_down", checkpoint: "mlp.down_proj"},
 	}),
 	mlx: &mlxFamily{settings: func(c Config, _ *ordered.Object) error {
-		return cmp.Or(c.notInMLX(c.Heads*c.HeadDim != c.Hidden, "head_dim"),
-			c.notInMLX(c.ownLongRopeAttention(), "LongRoPE with a factor or attention_factor of its own"))
+		return c.notInMLX(c.Heads*c.HeadDim != c.Hidden, "head_dim")
 	}},
 }

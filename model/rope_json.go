@@ -87,8 +87,10 @@ func (p *params) readRopeJSON(r ropeJSON) {
 		}
 	case "yarn":
 		p.RopeScaling = r.yarn(cmp.Or(positions, p.MaxPositions), p.MaxPositions)
+	case "longrope":
+		p.RopeScaling = p.longRopeOf(r, cmp.Or(positions, p.MaxPositions))
 	default:
-		p.fail(fault.Unsupported("rope scaling of type %q (default, linear, dynamic, llama3 and yarn are supported)", kind))
+		p.fail(fault.Unsupported("rope scaling of type %q (default, linear, dynamic, llama3, yarn and longrope are supported)", kind))
 	}
 }
 
@@ -133,6 +135,14 @@ func (c Config) ropeJSON() (any, error) {
 		return o, nil
 	case "llama3":
 		return llama3(s), nil
+	case "longrope":
+		o.Set("rope_type", "longrope")
+		o.Set("short_factor", s.Factors)
+		o.Set("long_factor", s.LongFactors)
+		o.Set("original_max_position_embeddings", s.OriginalMaxPositions)
+		o.Set("factor", pythonFloat(float64(c.MaxPositions)/float64(s.OriginalMaxPositions)))
+		o.Set("attention_factor", pythonFloat(s.Attention))
+		return o, nil
 	case "yarn":
 		o.Set("rope_type", "yarn")
 		o.Set("factor", s.Factor)
