@@ -38,7 +38,7 @@ type Checkpoint struct {
 	cache   []CachePeaks                  // see CachePeaks
 
 	quantization string        // see Quantization
-	keptExperts  map[int][]int // see WithExperts; nil: all
+	keptExperts  *expertChoice // see WithExperts; nil: all
 
 	pictures  bool     // see Pictures
 	settings  []byte   // config.json, if it is not the file of that name: see textConfig

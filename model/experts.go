@@ -100,7 +100,7 @@ func (c *Checkpoint) WithExperts(keep map[int][]int) (*Checkpoint, error) {
 		return nil, fault.Job("a checkpoint needs a supported model family and at least 2 experts: use --format gguf")
 	}
 	view := c.view()
-	view.config.Experts.Count, view.keptExperts = n, keep
+	view.config.Experts.Count, view.keptExperts = n, &expertChoice{keep, c.config.Experts.Count}
 	view.config, view.tensors = view.config.withPlainTable(), maps.Clone(c.tensors)
 	for _, spec := range view.config.Tensors() {
 		t := c.tensors[spec.Name]

@@ -19,6 +19,7 @@ func mlxConvolution(t Tensor) bool {
 // fromMLX gives tensors the names, shapes and values that they have for transformers, where mlx-lm
 // has others. It leaves the folders of transformers as they are.
 func (c *Checkpoint) fromMLX() error {
+	ownHead := c.tensors["lm_head.weight"].Name != "" || c.tensors["lm_head.qweight"].Name != ""
 	applied := false // norms, as they are in Qwen3.5
 	for _, name := range slices.Sorted(maps.Keys(c.tensors)) {
 		t := c.tensors[name]
@@ -30,7 +31,7 @@ func (c *Checkpoint) fromMLX() error {
 		block, stack, _ := strings.Cut(strings.Replace(name, ".experts.switch_glu.", ".switch_mlp.", 1), ".switch_mlp.")
 		switch short, inside := strings.CutPrefix(name, "model."); {
 		case !t.decodable():
-		case (name == "lm_head.scales" || name == "lm_head.biases") && c.tensors["lm_head.weight"].Name == "":
+		case (name == "lm_head.scales" || name == "lm_head.biases") && !ownHead:
 			delete(c.tensors, name) // copies of the tied embedding's, which only mlx-vlm needs
 		case c.config.family() == &gpt2 && inside:
 			if len(t.Shape) == 2 && t.compressed == nil { // which keeps it from being transposed

@@ -11,6 +11,7 @@ import (
 
 	"github.com/paretopress/paretopress/internal/vocab"
 	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/model/tokenizer"
 )
 
 // Vocabulary says which tokens of a model to keep. With both languages and a sample, it keeps the
@@ -22,6 +23,9 @@ type Vocabulary struct {
 	// Sample is text of the kind that the model will read and write, as the model's tokens. They stay,
 	// together with a margin for unseen text.
 	Sample []int32
+	// KeepAdded keeps all tokens that were added to the tokenizer. Otherwise, those that are ordinary
+	// words are treated like other tokens.
+	KeepAdded bool
 }
 
 // ErrShortSample means that a sample is too short or too repetitive to choose tokens from.
@@ -68,7 +72,9 @@ func (v Vocabulary) Select(ck *model.Checkpoint) (vocab.Cut, error) {
 	if err := checkEarlierCut(vocab.RecordOf(ck), record.Scripts); err != nil {
 		return cut, err
 	}
-	if cut.Kept, err = vocab.Complete(ck, func(id int) bool { return wanted[id] }); err != nil {
+	all, _ := ck.Vocabulary() // Texts has read it.
+	stays := func(id int) bool { return wanted[id] || v.KeepAdded && all.Tokens[id].Type != tokenizer.TokenNormal }
+	if cut.Kept, err = vocab.Complete(ck, stays); err != nil {
 		return cut, err
 	}
 	each, err := vocab.TokenBytes(ck)

@@ -18,6 +18,7 @@ import (
 func (in Input) writeExpertsCheckpoint(ctx context.Context, ck *model.Checkpoint, planned map[int][]int,
 	choose func() (map[int][]int, []string, error), report payload.Reporter,
 ) (out Result, err error) {
+	in.KeepQuantized = true
 	if err := in.checkExpertsCheckpoint(ck, planned); err != nil {
 		return out, err
 	}
@@ -35,7 +36,15 @@ func (in Input) writeExpertsCheckpoint(ctx context.Context, ck *model.Checkpoint
 	}
 	defer discard()
 	path := filepath.Join(tmp, filepath.Base(in.Out))
-	res, err := export.HuggingFace(path, smaller, nil, export.HFOptions{Progress: progressOf(ctx, report)})
+	var res export.HFResult
+	if in.copies(smaller) {
+		res, err = export.CopyCheckpoint(path, smaller, progressOf(ctx, report))
+	} else {
+		res, err = export.HuggingFace(path, smaller, nil, export.HFOptions{Progress: progressOf(ctx, report)})
+		if _, why := smaller.Copy(); why != nil && ck.Quantization() != "" {
+			notes = append(notes, fmt.Sprintf("The weights were dequantized to 16 bits (%v).", why))
+		}
+	}
 	if err != nil {
 		return out, fault.Mark(fault.ErrJob, err)
 	}
@@ -53,7 +62,10 @@ func (in Input) checkExpertsCheckpoint(ck *model.Checkpoint, planned map[int][]i
 	if err != nil {
 		return err
 	}
-	size, err := export.HFPlan(smaller, nil, export.HFOptions{})
+	size := ck.FileBytes()
+	if !in.copies(smaller) {
+		size, err = export.HFPlan(smaller, nil, export.HFOptions{})
+	}
 	if err != nil {
 		return fault.Mark(fault.ErrJob, err)
 	}

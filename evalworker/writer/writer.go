@@ -52,6 +52,10 @@ type Input struct {
 	Split       int64  // see [export.GGUFOptions]
 	Within      int64  // see [export.GGUFOptions]
 
+	// KeepQuantized copies the tensors of a quantized checkpoint instead of decoding them, if no
+	// other setting changes them: see [Input.KeepsQuantized].
+	KeepQuantized bool
+
 	// Experts is the number of experts that each block of a mixture keeps, see [WriteExperts]; 0:
 	// all. They are chosen by Imatrix, an importance file of llama.cpp, or else by Text.
 	Experts int
@@ -300,6 +304,9 @@ func (e exported) cardFiles() (files []export.CardFile) {
 func write(ctx context.Context, in Input, path string, x *Subject, cand model.Variant, report payload.Reporter) (exported, error) {
 	ck := x.Slot.Checkpoint
 	progress := progressOf(ctx, report)
+	if in.copies(ck) {
+		return writeCopy(path, ck, progress)
+	}
 	switch in.Format {
 	case FormatGGUF:
 		large, err := in.largeInputs(ctx, x)
@@ -389,6 +396,9 @@ func (in Input) checkDiskSpace(bytes int64) error {
 
 // size returns the size of the export, including an adapter, before any level is built.
 func (in Input) size(x *Subject) (int64, error) {
+	if in.copies(x.Slot.Checkpoint) {
+		return x.Slot.Checkpoint.FileBytes(), nil
+	}
 	planned, levels, err := x.outline()
 	if err != nil {
 		return 0, err

@@ -62,7 +62,7 @@ var arrows = map[string][]string{
 	"export":                           {"level", "model", "model/gguf", "model/tokenizer", "internal/durable", "internal/ordered", "internal/safetensors", "internal/packed", "internal/workpool", "objective", "internal/float16", "internal/vocab"},
 	"level":                            {"prune", "quant", "model", "internal/obs", "internal/packed", "internal/plaintext"},
 	"bank":                             {"internal/durable", "internal/machine", "internal/safetensors", "internal/packed", "internal/kernel", "internal/workpool"},
-	"prune":                            {"model", "nas", "internal/kernel", "internal/obs", "internal/packed", "internal/float16", "internal/vocab"},
+	"prune":                            {"model", "model/tokenizer", "nas", "internal/kernel", "internal/obs", "internal/packed", "internal/float16", "internal/vocab"},
 	"quant":                            {"internal/kernel", "internal/obs", "internal/packed", "internal/exact", "internal/float16"},
 	"sparseft":                         {"internal/safetensors"},
 	"engine":                           {"model", "internal/kernel", "internal/exact", "internal/fault", "objective", "internal/float16", "internal/machine", "internal/workpool"},

@@ -18,7 +18,8 @@ import (
 
 const configFile = "config.json"
 
-// These patterns match the files beside the weights that a pruned checkpoint gets.
+// These patterns match the files beside the weights that a pruned checkpoint gets. Stored runs
+// have a digest of the settingsFiles, so that list cannot grow.
 var (
 	settingsFiles = []string{
 		configFile, model.GenerationFile, "model.safetensors.index.json", "tokenizer.json", "tokenizer.model",
@@ -71,10 +72,11 @@ func openCheckpoint(ck *model.Checkpoint, mapped *mappings) (files, error) {
 		s := shard{name: filepath.Base(path), metadata: metadata}
 		for _, t := range list {
 			s.entries = append(s.entries, t.Entry)
-			s.tensors = append(s.tensors, tensor{t.Name, t.Shape, t.Data})
+			s.tensors = append(s.tensors, tensor{name: t.Name, shape: t.Shape, data: t.Data})
 		}
 		f.shards = append(f.shards, s)
 	}
+	findLayouts(f.shards, ck.Config().Vocab)
 	return f, nil
 }
 
@@ -104,7 +106,7 @@ func (f checkpointFiles) visitIDs(visit renumbering) error {
 }
 
 func (f checkpointFiles) write(ctx context.Context, dir string, c Cut) error {
-	for _, name := range glob(c.Model, slices.Concat(settingsFiles, legalFiles)) {
+	for _, name := range glob(c.Model, slices.Concat(settingsFiles, model.SettingsFiles(), legalFiles)) {
 		if info, err := fs.Stat(f.dir, name); err != nil || info.IsDir() {
 			continue
 		}
@@ -122,6 +124,9 @@ func (f checkpointFiles) write(ctx context.Context, dir string, c Cut) error {
 	for _, s := range f.shards {
 		entries := slices.Clone(s.entries)
 		for i, t := range s.tensors {
+			if t.layout != inRows && t.layout != inShape && len(c.Kept)%32 != 0 {
+				return fmt.Errorf("tensor %s packs tokens into words, which %d tokens do not fill", t.name, len(c.Kept))
+			}
 			entries[i].Shape = t.prunedShape(c.Kept)
 		}
 		header := safetensors.Header(s.metadata, entries, 0, 8)

@@ -70,12 +70,28 @@ func TokenBytes(ck *model.Checkpoint) (bytes int64, err error) {
 	err = withFiles(ck, func(f files) error {
 		for _, t := range f.tensors() {
 			if t.byToken() {
-				bytes += int64(len(t.data) / t.shape[0])
+				bytes += int64(len(t.data) / ck.Config().Vocab)
 			}
 		}
 		return nil
 	})
 	return bytes, err
+}
+
+// TokenShare returns the share of a model's parameters that each token takes. Unlike a share of
+// bytes, it does not depend on how the model is quantized.
+func TokenShare(c model.Config) float64 {
+	parameters := 0
+	for _, spec := range c.Tensors() {
+		if (tensor{name: spec.Name, shape: spec.Shape}).byToken() {
+			row := 1
+			for _, n := range spec.Shape[1:] {
+				row *= n
+			}
+			parameters += row
+		}
+	}
+	return float64(parameters) / float64(c.Parameters())
 }
 
 // newID returns the id that a token gets, or -1 if it is removed. Ids outside the embedding, such

@@ -62,7 +62,7 @@ func (g ggufFiles) knownBySize(c model.Config) bool {
 
 func (g ggufFiles) tensors() (all []tensor) {
 	for _, t := range g.Tensors {
-		all = append(all, tensor{t.Name, t.Shape, t.Data})
+		all = append(all, tensor{name: t.Name, shape: t.Shape, data: t.Data})
 	}
 	return all
 }

@@ -26,7 +26,7 @@ func Match(original, pruned *model.Checkpoint) (kept Kept) {
 	for id, token := range all.Tokens {
 		if len(kept) < len(some.Tokens) && spelling(token) == spelling(some.Tokens[len(kept)]) {
 			kept = append(kept, id)
-		} else if token.Type == tokenizer.TokenNormal && !isPadding(token) {
+		} else if token.Type == tokenizer.TokenNormal && !isPadding(token) || addedWord(token) {
 			removed = true
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/durable"
-	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/internal/ordered"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/model/gguf"
@@ -81,8 +80,8 @@ func (r *Record) Suffix() string {
 	return fmt.Sprintf("-vocab-%dk", (r.After+500)/1000)
 }
 
-// Notes says what was saved and what was lost. The lines begin in lower case and have no period.
-// A nil record has none.
+// Notes says what was removed and what was lost. The lines begin in lower case and have no period.
+// They name no size, since that depends on each file's format. A nil record has none.
 func (r *Record) Notes() []string {
 	if r == nil {
 		return nil
@@ -97,8 +96,8 @@ func (r *Record) Notes() []string {
 		misfits += ", nor does a vision or audio encoder that relies on token ids"
 	}
 	return []string{
-		fmt.Sprintf("the vocabulary is pruned from %d to %d tokens for %s, which saves %s of the original's weights; "+
-			"%s now need more tokens and get worse", r.Before, r.After, purpose, machine.SizeText(r.Saved), others),
+		fmt.Sprintf("the vocabulary is pruned from %d to %d tokens for %s; %s now need more tokens and get worse",
+			r.Before, r.After, purpose, others),
 		"token ids have changed, so " + misfits,
 	}
 }

@@ -16,6 +16,9 @@ type tensor struct {
 	name  string
 	shape []int
 	data  []byte
+
+	layout layout
+	tokens int // of the model; it is set unless the layout is inRows
 }
 
 var (
@@ -23,6 +26,8 @@ var (
 	// of single layers and of MTP heads.
 	tokenTensor = regexp.MustCompile(`(^output|(^|\.)(token_embd|per_layer_token_embd|value_embd|shared_head.head|` +
 		`embed_tokens|embed_tokens_per_layer|wte|lm_head))\.\w+$`)
+	// inputTensor matches the parts of a quantized module that belong to its inputs.
+	inputTensor = regexp.MustCompile(`g_idx$|\.pre_quant_scale$`)
 	// innerTensor matches tensors that have a dimension of the vocabulary's size only by chance.
 	innerTensor = regexp.MustCompile(`att|ffn|mlp|moe|expert|router|ssm|conv|norm|ln_|proj|gate|fc|pos|wpe|rope|` +
 		`vis|audio|^(v|a|mm)\.`)
@@ -34,9 +39,10 @@ func errHashing(name string) error {
 	return fmt.Errorf("it hashes token ids (%s), so its tokens cannot be renumbered", name)
 }
 
-// byToken reports whether the tensor has a row for each token. A single scale has not.
+// byToken reports whether the tensor has values for each token. A single scale has not.
 func (t tensor) byToken() bool {
-	return tokenTensor.MatchString(t.name) && slices.ContainsFunc(t.shape, func(n int) bool { return n > 1 })
+	return tokenTensor.MatchString(t.name) && !inputTensor.MatchString(t.name) &&
+		slices.ContainsFunc(t.shape, func(n int) bool { return n > 1 })
 }
 
 // check returns an error if the tensor may depend on token ids in a way that copying rows breaks.
@@ -44,6 +50,7 @@ func (t tensor) check(tokens int) error {
 	switch {
 	case hashing.MatchString(t.name):
 		return errHashing(t.name)
+	case t.layout != inRows, inputTensor.MatchString(t.name): // The model could not have been opened with other shapes.
 	case t.byToken() && (t.shape[0] != tokens || len(t.data)%tokens != 0):
 		return fmt.Errorf("tensor %s is not stored with one row for each of the %d tokens", t.name, tokens)
 	case t.name == "d2t", !t.byToken() && slices.Contains(t.shape, tokens) && !innerTensor.MatchString(t.name):
@@ -57,13 +64,19 @@ func (t tensor) prunedShape(kept Kept) []int {
 	if !t.byToken() {
 		return t.shape
 	}
+	if t.layout != inRows {
+		return t.packedShape(kept)
+	}
 	return append([]int{len(kept)}, t.shape[1:]...)
 }
 
 // write writes the data of the tensor in the pruned model, padded to a multiple of align bytes.
 func (t tensor) write(w io.Writer, kept Kept, align int) error {
+	if t.layout != inRows {
+		t.data = t.repack(kept)
+	}
 	rows, size := Kept{0}, len(t.data)
-	if t.byToken() {
+	if t.byToken() && t.layout == inRows {
 		rows, size = kept, size/t.shape[0]
 	}
 	for _, row := range rows {

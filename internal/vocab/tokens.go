@@ -54,7 +54,7 @@ const (
 	// RowMultiple divides the size of a pruned vocabulary. The fast kernels of llama.cpp and vLLM
 	// need whole tiles of rows.
 	RowMultiple = 64
-	// graniteRows is a size at which converters take a Llama model for Granite, and drop its BOS.
+	// graniteRows is a size at which llama.cpp's converter takes a Llama for Granite, and drops its BOS.
 	graniteRows = 49152
 )
 
@@ -63,8 +63,9 @@ const toolCall = `[{"type": "function", "id": null, "name": true, "arguments": {
 	"system user assistant tool json"
 
 // Complete returns the wanted tokens of a model together with all that must stay: special tokens,
-// single bytes, the words of chat templates, the ids in its settings, and all tokens that any of
-// these are merged from. It returns an error if the model cannot be pruned safely.
+// added tokens other than ordinary words, single bytes, the words of chat templates, the tokens in
+// its settings, and all tokens that any of these are merged from. It returns an error if the model
+// cannot be pruned safely.
 func Complete(ck *model.Checkpoint, wanted func(id int) bool) (Kept, error) {
 	s, err := NewSelection(ck)
 	if err != nil {
@@ -72,13 +73,15 @@ func Complete(ck *model.Checkpoint, wanted func(id int) bool) (Kept, error) {
 	}
 	v, _ := ck.Vocabulary() // NewSelection has read it.
 	texts := s.Texts
-	templates := templateText(v)
+	templates, named := templateText(v), namedTexts(ck, v)
 	for id, token := range v.Tokens {
 		switch {
 		case s.named[id] || id < fixedTokens:
 			s.Add(id)
 		case isPadding(token):
-		case token.Type != tokenizer.TokenNormal, len(texts[id]) == 1, wanted(id),
+		case addedWord(token) && named[token.Text]:
+			s.Add(id)
+		case token.Type != tokenizer.TokenNormal && !addedWord(token), len(texts[id]) == 1, wanted(id),
 			markerName.MatchString(texts[id]), strings.Contains(templates, texts[id]):
 			s.Add(id)
 		}

@@ -146,6 +146,7 @@ from the run's calibration data.`,
 // extensions are the endings of exported files by their format.
 var extensions = map[string]string{evalworker.FormatGGUF: ".gguf", evalworker.FormatRecipe: ".yaml", evalworker.FormatEvoPress: ".txt"}
 
+// export writes a model. If vocabulary only names a model, in.Model is a pruned version of that one.
 func (s *session) export(ctx context.Context, in evalworker.ExportInput, vocabulary jobs.Run) error {
 	model, what := jobs.Run{Model: in.Model}.ModelName(), ""
 	if in.Config != "" {
@@ -201,6 +202,10 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput, vocabul
 	if vocabulary.PrunesVocabulary() {
 		return s.exportPruned(ctx, in, vocabulary)
 	}
+	source := vocabulary.Model // that a pruned export is compared with
+	if in.Experts != 0 {
+		source = in.Model
+	}
 	in.Bank = s.resolver.FindBank(in.Bank)
 	if extension, ok := extensions[in.Format]; ok {
 		in.Out = fileIn(in.Out, exportName(model, what)+extension)
@@ -215,6 +220,10 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput, vocabul
 		if in.Model, _, err = s.resolver.FetchModel(ctx, in.Model); err != nil {
 			return err
 		}
+	}
+	if source != "" {
+		in.KeepQuantized = true
+		s.warnOfDecoding(ctx, source, in)
 	}
 	w := s.launcher.Workbench()
 	defer func() { _ = w.Close() }()
@@ -235,14 +244,24 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput, vocabul
 		return err
 	}
 	res.Notes = append(res.Notes, vocab.RecordAt(res.Path).Notes()...)
+	out := exportReport{ExportResult: res}
+	weightless := res.Format == evalworker.FormatRecipe || res.Format == evalworker.FormatEvoPress
+	if source != "" && !weightless {
+		if out.Saving, err = s.savingOf(ctx, source, res.Path); err != nil {
+			return err
+		}
+	}
 	if s.JSON {
-		return s.PrintJSON(res)
+		return s.PrintJSON(out)
 	}
 	s.Printf("path    %s\n", res.Path)
-	if res.Format == evalworker.FormatRecipe || res.Format == evalworker.FormatEvoPress { // no weights
+	if weightless {
 		return nil
 	}
 	s.Printf("size    %s, %d bytes\n", ui.Megabytes(res.Bytes), res.Bytes)
+	if out.Saving != nil {
+		s.Printf("saves   %s\n", out.Saving)
+	}
 	if c := res.NLLCheck; c != nil {
 		s.Printf("check   NLL %.6f, expected %.6f, in nats per token over %d tokens: passed\n", c.Exported, c.Evaluated, c.Tokens)
 	}

@@ -39,10 +39,10 @@ func (s *session) exportPruned(ctx context.Context, in evalworker.ExportInput, j
 	}
 	s.resolver.SayCut(cut)
 	if cut.Record == nil {
-		return s.export(ctx, in, jobs.Run{})
+		return s.export(ctx, in, jobs.Run{Model: job.Model})
 	}
 	return cut.Temporary(ctx, resolve.PrunedName(job, cut), func(path string) error {
 		in.Model = path
-		return s.export(ctx, in, jobs.Run{})
+		return s.export(ctx, in, jobs.Run{Model: job.Model})
 	})
 }

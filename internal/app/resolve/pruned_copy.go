@@ -112,15 +112,11 @@ func (rs *Resolver) findCopy(ctx context.Context, p RunPlan, named string) (stri
 	if err := MissingModel(jobs.Run{Model: asked.Model}); err != nil {
 		return "", err
 	}
-	cut, err := rs.SelectTokens(ctx, asked)
-	digest := ""
-	if err == nil && cut.Record != nil {
-		digest, err = cut.Digest()
-	}
+	cut, same, err := rs.selectAgain(ctx, asked, p.Job.VocabularyDigest)
 	if err != nil {
 		return "", err
 	}
-	if digest != p.Job.VocabularyDigest {
+	if !same {
 		return "", fault.Mark(fault.ErrChanged, fmt.Errorf("the run in %s was started with another model "+
 			"or another vocabulary than %s gives now", p.Folder, asked.Model))
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/export"
-	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/vocab"
@@ -16,12 +15,31 @@ import (
 	"github.com/paretopress/paretopress/prune"
 )
 
-// worthPruning is the share of a model's bytes from which pruning its vocabulary is recommended.
+// worthPruning is the share of a model's parameters from which pruning its vocabulary is recommended.
 const worthPruning = 0.05
 
 // SelectTokens chooses the tokens that a job keeps of its model, which it downloads if necessary.
 // The cut has no record if all tokens stay.
-func (rs *Resolver) SelectTokens(ctx context.Context, job jobs.Run) (cut vocab.Cut, err error) {
+func (rs *Resolver) SelectTokens(ctx context.Context, job jobs.Run) (vocab.Cut, error) {
+	return rs.selectTokens(ctx, job, false)
+}
+
+// selectAgain returns the cut of a run that has begun, and reports whether its model still gives
+// that cut. Earlier versions kept all added tokens.
+func (rs *Resolver) selectAgain(ctx context.Context, job jobs.Run, digest string) (vocab.Cut, bool, error) {
+	for _, keepAdded := range []bool{false, true} {
+		cut, err := rs.selectTokens(ctx, job, keepAdded)
+		if err != nil || cut.Record == nil {
+			return cut, false, err
+		}
+		if found, err := cut.Digest(); err != nil || found == digest {
+			return cut, err == nil, err
+		}
+	}
+	return vocab.Cut{}, false, nil
+}
+
+func (rs *Resolver) selectTokens(ctx context.Context, job jobs.Run, keepAdded bool) (cut vocab.Cut, err error) {
 	if err := job.ValidateLanguages(); err != nil {
 		return cut, err
 	}
@@ -37,7 +55,7 @@ func (rs *Resolver) SelectTokens(ctx context.Context, job jobs.Run) (cut vocab.C
 	if err != nil {
 		return cut, err
 	}
-	wish := prune.Vocabulary{Languages: job.Languages}
+	wish := prune.Vocabulary{Languages: job.Languages, KeepAdded: keepAdded}
 	if wish.Sample, err = text.Tokens(ck); err == nil {
 		cut, err = wish.Select(ck)
 	}
@@ -55,15 +73,16 @@ func (rs *Resolver) SelectTokens(ctx context.Context, job jobs.Run) (cut vocab.C
 	return cut, err
 }
 
-// SayCut says how much a cut saves, and warns if that is almost nothing.
+// SayCut says how much a cut removes, and warns if that is almost nothing. It counts parameters,
+// because the bytes that are saved depend on the format of the output.
 func (rs *Resolver) SayCut(cut vocab.Cut) {
 	r := cut.Record
 	if r == nil {
 		rs.Say("vocab   all of the model's tokens are needed, so its vocabulary stays as it is")
 		return
 	}
-	share := float64(r.Saved) / float64(cut.Model.FileBytes())
-	rs.Say("vocab   keeping %d of %d tokens saves %s, %.1f %% of the model", r.After, r.Before, ui.Megabytes(r.Saved), 100*share)
+	share := vocab.TokenShare(cut.Model.Config()) * float64(r.Before-r.After)
+	rs.Say("vocab   keeping %d of %d tokens removes %.1f %% of the model's parameters", r.After, r.Before, 100*share)
 	if share < worthPruning/2 && !r.FromText {
 		rs.Say("warning --languages saves almost nothing on this model; leave it out, " +
 			"or use --vocabulary-from to remove more tokens")
@@ -86,9 +105,8 @@ func (l *SizeCheck) noteVocabulary(job jobs.Run, ck *model.Checkpoint) {
 	if job.PrunesVocabulary() || tokens < largeVocabulary || vocab.RecordOf(ck) != nil {
 		return
 	}
-	each, err := vocab.TokenBytes(ck)
-	share := float64(each) / float64(ck.FileBytes()) // of one token
-	if err != nil || share*float64(tokens) < worthPruning {
+	share := vocab.TokenShare(ck.Config())
+	if share*float64(tokens) < worthPruning {
 		return
 	}
 	cut, err := prune.Vocabulary{Languages: []string{"en"}}.Select(ck)
@@ -96,9 +114,10 @@ func (l *SizeCheck) noteVocabulary(job jobs.Run, ck *model.Checkpoint) {
 		return
 	}
 	if saved := share * float64(tokens-len(cut.Kept)); saved > worthPruning {
-		l.Note("note    if you need only some languages, name them: --languages en would save %.0f %% of the model", 100*saved)
+		l.Note("note    if you need only some languages, name them: --languages en would remove %.0f %% of the "+
+			"model's parameters", 100*saved)
 	} else if all := share * float64(tokens); all/3 > worthPruning { // A sample of text removes a third or more.
-		l.Note("note    the vocabulary takes %.0f %% of the model; --vocabulary-from removes the tokens that "+
-			"your kind of text does not need", 100*all)
+		l.Note("note    the vocabulary takes %.0f %% of the model's parameters; --vocabulary-from removes the "+
+			"tokens that your kind of text does not need", 100*all)
 	}
 }
