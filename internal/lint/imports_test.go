@@ -183,6 +183,7 @@ var tests = map[string][]string{
 	"internal/hub":               {"internal/hub/hubtest", "model/gguf"},
 	"internal/app/collection":    {"internal/hub/hubtest", "internal/modeltest"},
 	"internal/app/metrics":       {"workflows/flowtest"},
+	"internal/app/resolve":       {"internal/modeltest"},
 	"internal/app/start":         {"export", "internal/modeltest", "internal/packed", "model/gguf"},
 	"internal/app/devserver":     {"workflows/flowtest", "internal/app/codec", "internal/jobs", "internal/modeltest", "workflows/payload"},
 	"internal/packed":            {"internal/kernel/kerneltest"},
