@@ -35,6 +35,9 @@ type Score struct {
 	KL     *objective.Mean // the KL divergence from the teacher, or nil without a teacher
 	// Vocabulary is set if the model has only some of the teacher's tokens. KL is then over those.
 	Vocabulary *evaluator.VocabularyLoss
+	// TokenizerDiffers is set if the model turns text into other tokens than the teacher does. Both
+	// read the teacher's tokens, so KL does not show what that costs.
+	TokenizerDiffers bool
 }
 
 // Evaluate scores a model on a text, like the command "paretopress eval". For a GGUF file it
@@ -62,7 +65,11 @@ func Evaluate(ctx context.Context, e Evaluation, o Options) (_ Score, err error)
 	if res.Note != "" {
 		rs.Say("warning %s", res.Note)
 	}
-	return Score{Tokens: res.Tokens, NLL: res.NLL, KL: res.KL, Vocabulary: res.Vocabulary}, err
+	for _, line := range res.Tokenizer.Lines() {
+		rs.Say("note    %s: %s", in.Model, line)
+	}
+	differs := res.Tokenizer.TokenizesDifferently()
+	return Score{Tokens: res.Tokens, NLL: res.NLL, KL: res.KL, Vocabulary: res.Vocabulary, TokenizerDiffers: differs}, err
 }
 
 // Checking says which files to compare with their original model.

@@ -145,7 +145,7 @@ func (h *headBackward) copyTeacher(t *Teacher, from []int) error {
 	if err != nil {
 		return err
 	}
-	h.taughtBy = taught.head
+	h.taughtBy, h.choice.ignored = taught.head, taught.head.ignored
 	h.teacher = m.rows(&h.memory, len(from), m.config.Hidden)
 	window := 0
 	for k, p := range from {

@@ -83,7 +83,7 @@ func (h *headBackward) signsOf(k, first, width int) []float32 {
 func (h *headBackward) runProbe() error {
 	signed := h.gap // Σ ε·exp((logit - largest)/2)
 	err := h.pass(false, false, func(r rowBlock, s *scratch, tile, first, width int) {
-		h.tileLogits(r, s, tile, width)
+		h.tileLogits(r, s, tile, first, width)
 		for i := range r.n {
 			k, row := r.row+i, s.tile[i*logitGradLD:][:width]
 			before := h.sums[k].max
@@ -99,7 +99,7 @@ func (h *headBackward) runProbe() error {
 		return err
 	}
 	return h.pass(true, false, func(r rowBlock, s *scratch, tile, first, width int) {
-		h.tileLogits(r, s, tile, width)
+		h.tileLogits(r, s, tile, first, width)
 		for i := range r.n {
 			k, row := r.row+i, s.tile[i*logitGradLD:][:width]
 			lse := h.sums[k].value()

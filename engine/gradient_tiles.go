@@ -47,18 +47,25 @@ func (h *headBackward) decode(i, first, n int, transposed, withTeacher bool) err
 }
 
 // tileLogits writes the logits of a decoded tile for a block of predictions to s.tile.
-func (h *headBackward) tileLogits(r rowBlock, s *scratch, tile, width int) {
+func (h *headBackward) tileLogits(r rowBlock, s *scratch, tile, first, width int) {
 	s.tile = grow(s.tile, blockRows*logitGradLD)
 	h.choice.logits(s.tile, logitGradLD, h.tiles[tile].w, h.hidden.read(h.g.m, r.row, r.n, &s.in), r.n, 0, width)
+	h.choice.ignore(s.tile, logitGradLD, r.n, first, width)
+}
+
+// teacherLogits writes the teacher's logits of a decoded tile to s.back.teacherProbs.
+func (h *headBackward) teacherLogits(r rowBlock, s *scratch, tile, first, width int) {
+	s.back.teacherProbs = grow(s.back.teacherProbs, blockRows*logitGradLD)
+	h.taughtBy.logits(s.back.teacherProbs, logitGradLD, h.teacherTiles[tile].w, h.teacher.from(r.row), r.n, 0, width)
+	h.taughtBy.ignore(s.back.teacherProbs, logitGradLD, r.n, first, width)
 }
 
 // sum adds a tile to the sums of exp of a block of predictions.
 func (h *headBackward) sum(r rowBlock, s *scratch, tile, first, width int) {
 	warm := h.hasTeacher && h.temperature != 1
-	h.tileLogits(r, s, tile, width)
+	h.tileLogits(r, s, tile, first, width)
 	if warm {
-		s.back.teacherProbs = grow(s.back.teacherProbs, blockRows*logitGradLD)
-		h.taughtBy.logits(s.back.teacherProbs, logitGradLD, h.teacherTiles[tile].w, h.teacher.from(r.row), r.n, 0, width)
+		h.teacherLogits(r, s, tile, first, width)
 	}
 	for i := range r.n {
 		k, logits := r.row+i, s.tile[i*logitGradLD:][:width]
@@ -80,7 +87,7 @@ func (h *headBackward) sum(r rowBlock, s *scratch, tile, first, width int) {
 // largest logit so far), to the gradient of the hidden states. So one pass suffices without a
 // teacher (Milakov and Gimelshein, arXiv 1805.02867).
 func (h *headBackward) online(r rowBlock, s *scratch, tile, first, width int) {
-	h.tileLogits(r, s, tile, width)
+	h.tileLogits(r, s, tile, first, width)
 	for i := range r.n {
 		k, logits := r.row+i, s.tile[i*logitGradLD:][:width]
 		if t := int(h.target[k]) - first; h.draw == 0 && t >= 0 && t < width {
@@ -191,9 +198,10 @@ func (h *headBackward) addRows(r rowBlock, s *scratch, tile, first, width int) {
 func (h *headBackward) logitGrad(dst []float32, ld int, r rowBlock, s *scratch, tile, first, width int, value bool) {
 	m := h.g.m
 	h.choice.logits(dst, ld, h.tiles[tile].w, h.hidden.read(m, r.row, r.n, &s.in), r.n, 0, width)
+	h.choice.ignore(dst, ld, r.n, first, width)
 	if h.hasTeacher {
-		s.back.teacherProbs, s.back.scaled = grow(s.back.teacherProbs, blockRows*logitGradLD), grow(s.back.scaled, tileCols)
-		h.taughtBy.logits(s.back.teacherProbs, logitGradLD, h.teacherTiles[tile].w, h.teacher.from(r.row), r.n, 0, width)
+		s.back.scaled = grow(s.back.scaled, tileCols)
+		h.teacherLogits(r, s, tile, first, width)
 	}
 	for i := range r.n {
 		k, logits := r.row+i, dst[i*ld:][:width]

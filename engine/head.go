@@ -158,12 +158,18 @@ func (m *Model) predictBlock(b *batch, heads map[string]*panels, first, cols int
 		width := min(tileCols, cols-at)
 		if teacher != nil {
 			teacher.head.logits(s.teacherTile, tileCols, heads[teacher.head.key], states.hidden, n, at, width)
+			teacher.head.ignore(s.teacherTile, tileCols, n, first+at, width)
 		}
 		for _, f := range outputs {
 			if f.err != nil {
 				continue
 			}
 			f.head.logits(s.tile, tileCols, heads[f.head.key], f.hidden.from(r.row), n, at, width)
+			if teacher != nil {
+				teacher.head.ignore(s.tile, tileCols, n, first+at, width)
+			} else {
+				f.head.ignore(s.tile, tileCols, n, first+at, width)
+			}
 			for i := range n {
 				logits := s.tile[i*tileCols:][:width]
 				out := &f.out[r.row+i]

@@ -56,6 +56,7 @@ type Model struct {
 
 	teacher  *model.Checkpoint // the last other one whose predictions were used
 	teachers int               // number of times that it has changed
+	ignored  []int32           // see Ignore
 
 	advanced int // sub-blocks applied to batches so far
 
@@ -178,7 +179,7 @@ func (m *Model) load(ck *model.Checkpoint) error {
 	}
 	m.checkpoint = ck
 	m.embedding = choice{key: c.EmbeddingUnit(), name: c.EmbeddingUnit(), weights: embedding.Weights()}
-	m.head = choice{key: headKey, name: model.Head, weights: head.Weights(), cap: float32(c.LogitCap)}
+	m.head = choice{key: headKey, name: model.Head, weights: head.Weights(), cap: float32(c.LogitCap), ignored: m.ignored}
 	if !c.TieEmbeddings {
 		m.head.name = c.HeadUnit()
 	}

@@ -87,6 +87,7 @@ type choice struct {
 	inputs  model.Rounding // nil: none
 	stack   bool           // of experts, which are decoded one by one, or a table
 	cap     float32        // of a head: see model.Config.LogitCap
+	ignored []int32        // of a head: see Model.Ignore
 }
 
 // part returns a choice of some rows or columns of the weights, without bias. key identifies them.

@@ -2,7 +2,6 @@ package evalworker
 
 import (
 	"math"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -51,12 +50,8 @@ func TestTeacher(t *testing.T) {
 	if _, err := RunLocal(t.Context(), wrong, 0, Options{}, nil); err == nil || !strings.Contains(err.Error(), "--teacher: the original's head is") {
 		t.Errorf("another model is accepted as a teacher: %v", err)
 	}
-	swapped := modeltest.Folder(t)
-	tokens := strings.NewReplacer(`"e":101`, `"e":102`, `"f":102`, `"f":101`).Replace(string(modeltest.ByteTokenizer()))
-	if err := os.WriteFile(filepath.Join(swapped, "tokenizer.json"), []byte(tokens), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	wrong = runtest.NewFolder(t, changed, func(j *jobs.Run) { j.Teacher = swapped })
+	other := modeltest.Version{SentencePiece: true}.Folder(t)
+	wrong = runtest.NewFolder(t, changed, func(j *jobs.Run) { j.Teacher = other })
 	if _, err := RunLocal(t.Context(), wrong, 0, Options{}, nil); err == nil || !strings.Contains(err.Error(), "--teacher: it has a different vocabulary") {
 		t.Errorf("a model with other tokens is accepted as a teacher: %v", err)
 	}

@@ -12,9 +12,11 @@ import (
 const KindOther = "other file"
 
 // AddOther adds a file that was measured as the run's own models were, with the sentence that
-// compares it with them, whichever is better. It needs a name, bytes and scores.
+// compares it with them, whichever is better. It needs a name, bytes and scores, and keeps a
+// Closeness that is set.
 func (r *Run) AddOther(m Model) Model {
-	m.ID, m.Kinds, m.Closeness, m.Worth = m.Name, []string{KindOther}, objective.Closeness(m.KL.Value), r.beside(m)
+	m.ID, m.Kinds, m.Worth = m.Name, []string{KindOther}, r.beside(m)
+	m.Closeness = cmp.Or(m.Closeness, objective.Closeness(m.KL.Value))
 	r.Models = append(r.Models, m)
 	return m
 }
@@ -47,6 +49,8 @@ func (r *Run) beside(other Model) string {
 	}
 	ours := fmt.Sprintf("the run's %s, %s", name, size)
 	switch {
+	case other.TokenizerDifferences != nil:
+		return fmt.Sprintf("Its KL divergence cannot rank it against %s, because %s.", ours, other.TokenizerDifferences[0])
 	case max(m.KL.Value, other.KL.Value) < objective.AsGood:
 		return fmt.Sprintf("So is %s. Choose by size and speed.", ours)
 	case !objective.Ranks(m.KL, other.KL):

@@ -42,3 +42,12 @@ func TestAddOther(t *testing.T) {
 		t.Error("the plot does not name the other files as such")
 	}
 }
+
+func TestOtherTokenizerIsNotRankedByKL(t *testing.T) {
+	r := Run{Models: []Model{{ID: "ours", Bytes: 100}}}
+	m := r.AddOther(Model{Name: "theirs", Bytes: 100, Closeness: "close", TokenizerDifferences: []string{"it adds no BOS token"}})
+	want := "Its KL divergence cannot rank it against the run's ours, of the same size, because it adds no BOS token."
+	if m.Worth != want || m.Closeness != "close" {
+		t.Errorf("got %q and %q, want %q and the given closeness", m.Worth, m.Closeness, want)
+	}
+}

@@ -114,6 +114,9 @@ type Model struct {
 	Worth    string   `json:"worth,omitempty"`    // compares the model with baselines, in sentences
 	// Closeness is the KL divergence in words, see [objective.Closeness].
 	Closeness string `json:"closeness,omitempty"`
+	// TokenizerDifferences has a sentence for each way in which the tokenizer of a file that is not
+	// the run's differs from the original's. It is nil if the file tokenizes plain text alike.
+	TokenizerDifferences []string `json:"tokenizer_differences,omitempty"`
 	// Levels has the index of each unit's level, or -1 for a unit in a sub-block that was dropped. It is
 	// nil for a model that was measured as a file.
 	Levels []int `json:"levels"`

@@ -13,9 +13,8 @@ import (
 	"github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/choices"
 	"github.com/paretopress/paretopress/internal/fault"
-	"github.com/paretopress/paretopress/internal/vocab"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/model"
-	"github.com/paretopress/paretopress/model/tokenizer"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -53,7 +52,6 @@ const (
 // Original is a model that has answered, with what files are compared with.
 type Original struct {
 	checkpoint *model.Checkpoint
-	untaught   bool                      // The runtime keeps the predictions of a model with another vocabulary.
 	loss       *evaluator.VocabularyLoss // nil unless checkpoint is a pruned copy of the original
 
 	runtime evaluator.Runtime
@@ -73,8 +71,8 @@ type Original struct {
 	untested []Untested
 
 	passages passages
+	taught   passages // those whose predictions the runtime was given last
 	noise    noise
-	choices  task.Tokens
 	chosen   []int              // answers to the task
 	accepted *drafts.Acceptance // nil: there is no head, or it cannot be measured
 }
@@ -119,7 +117,6 @@ func Prepare(ck *model.Checkpoint, o Options) (*Original, error) {
 	if n := len(m.prompts); n < fewPrompts {
 		m.notes = append(m.notes, fmt.Sprintf("at least %d prompts are needed to tell worse answers from chance, and this check has %d", fewPrompts, n))
 	}
-	m.choices = o.Task.Encode(f.encode, m.config.Within(1<<30))
 	m.passages, err = passagesOf(ck, o.Text, o.Context)
 	return m, err
 }
@@ -146,29 +143,10 @@ func (m *Original) room(prompt []int32, n int) int {
 }
 
 // Fits returns an error that matches [fault.ErrJob] unless a file can be a version of the model.
-// Their embeddings may differ by rows that only pad them, and the file may have a pruned vocabulary.
+// Their vocabularies may differ in padding, in order and in some tokens, or the file's may be pruned.
 func (m *Original) Fits(file *model.Checkpoint) error {
-	c := file.Config()
-	fits := c.Vocab == m.config.Vocab || vocab.Match(m.checkpoint, file) != nil
-	if v, err := file.Vocabulary(); err == nil && !fits {
-		common := min(c.Vocab, m.config.Vocab)
-		fits = pads(v, common) && pads(m.format.vocabulary, common)
-	}
-	if !fits || c.Hidden != m.config.Hidden {
-		return fault.Job("they are not versions of one model: the original has %d tokens and a width of %d, the file %d and %d", m.config.Vocab, m.config.Hidden, c.Vocab, c.Hidden)
-	}
-	return nil
-}
-
-// pads reports whether all tokens from a number on are padding, which no text has.
-func pads(v *tokenizer.Vocabulary, from int) bool {
-	for id := from; id < len(v.Tokens); id++ {
-		// Older converters of llama.cpp gave padding this name and another type.
-		if t := v.Tokens[id]; t.Type != tokenizer.TokenUnused && t.Text != fmt.Sprintf("[PAD%d]", id) {
-			return false
-		}
-	}
-	return true
+	_, err := pairing.Compare(m.checkpoint, file)
+	return err
 }
 
 // Run loads the model that was prepared into a runtime and lets it answer. Files are compared in the
@@ -204,25 +182,31 @@ func (m *Original) Run(ctx context.Context, rt evaluator.Runtime, ck *model.Chec
 		m.notes = append(m.notes, fmt.Sprintf("%d of the original's answers have not ended after %d tokens, "+
 			"so they cannot be compared with the file's: raise --max-tokens", cut, m.limit))
 	}
-	if m.chosen, err = m.choose(ctx, report); err != nil {
+	evaluator.Pair(rt, pairing.Own(m.checkpoint))
+	if m.chosen, err = m.choose(ctx, m.format.encode, report); err != nil {
 		return err
 	}
-	m.noise, err = m.passages.teach(ctx, rt, !m.options.SkipLongNoise, counter(report, "tokens", m.passages.tokens(), "scoring the evaluation text"))
-	return err
+	return m.teach(ctx, m.passages, report)
 }
 
 // Compare loads a file in place of the model before and compares it with the original, which must
 // have been run.
 func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report payload.Reporter) (Result, error) {
-	if kept := vocab.Match(m.checkpoint, file); kept != nil {
-		return m.comparePruned(ctx, file, kept, report)
+	match, err := pairing.Compare(m.checkpoint, file)
+	if err != nil {
+		return Result{}, err
 	}
-	if err := m.teachAgain(ctx, report); err != nil {
+	if match.Kept != nil {
+		return m.comparePruned(ctx, file, match.Kept, report)
+	}
+	passages := m.passages.spelled(match)
+	if err := m.teachAgain(ctx, passages, report); err != nil {
 		return Result{}, err
 	}
 	r := Result{Runtime: m.runtime.String(), Bytes: file.FileBytes(), Chat: m.chat, Notes: slices.Clone(m.notes), NotTested: slices.Clone(m.untested), Problems: []Problem{}}
-	if err := m.Fits(file); err != nil {
-		return r, err
+	r.Tokenizer = match.Report()
+	if scope := r.Tokenizer.Scope(); scope != "" {
+		r.Notes = append(r.Notes, filepath.Base(cmp.Or(file.GGUFPath(), "the file"))+": "+scope)
 	}
 	f, err := formatOf(file)
 	if err != nil {
@@ -233,18 +217,12 @@ func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report p
 	if err != nil {
 		return r, err
 	}
-	if is, was := f.vocabulary.EOS, m.format.vocabulary.EOS; is != was {
-		r.Notes = append(r.Notes, fmt.Sprintf("%s names token %d as its end token, but the original names %d; other runtimes may stop generating at a different point", filepath.Base(cmp.Or(file.GGUFPath(), "the file")), is, was))
-	}
-	if is, was := file.Config().Vocab, m.config.Vocab; is != was {
-		r.Notes = append(r.Notes, fmt.Sprintf("an embedding of %d rows differs from the original's %d only by padding, which the KL leaves out", is, was))
-	}
 	tokens, limits := make([][]int32, len(m.prompts)), make([]int, len(m.prompts))
 	for i, was := range m.answers {
-		tokens[i], limits[i] = m.asFile(f, i, &r), m.limit
+		tokens[i], limits[i] = m.asFile(f, match, i, &r), m.limit
 		if was.Ends {
 			limits[i] *= 2
-			if end := was.ids[len(was.ids)-1]; !slices.Contains(ends, end) {
+			if end := was.ids[len(was.ids)-1]; !slices.Contains(match.ToOriginal(ends), end) {
 				r.fault(KindEndToken, m.prompts[i], fmt.Sprintf("the original ends its answer with %s (token %d), at which the file does not stop", m.format.vocabulary.Tokens[end].Text, end))
 			}
 		}
@@ -255,27 +233,29 @@ func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report p
 	if err != nil {
 		return r, err
 	}
+	m.pairAnswers(answers, match, &r)
+	evaluator.Pair(m.runtime, match)
 	step := counter(report, "paths", len(answers), "scoring the original's answers")
 	for i, p := range m.prompts {
 		m.review(i, &answers[i], &m.answers[i])
 		e := Exchange{Name: p.Name, Prompt: p.Text(), Original: m.answers[i], File: answers[i]}
-		if e.Departures, err = m.departures(ctx, i, file.Config().Vocab); err != nil {
+		if e.Departures, err = m.departures(ctx, i, match); err != nil {
 			return r, err
 		}
 		r.Answers = append(r.Answers, e)
 		step(1)
 	}
 	if len(m.options.Task) > 0 {
-		chosen, err := m.choose(ctx, report)
+		chosen, err := m.choose(ctx, match.Encoder(m.format.encode), report)
 		if err != nil {
 			return r, err
 		}
 		r.Task = new(m.options.Task.Flips(m.chosen, chosen))
 	}
-	if err := m.compareHead(ctx, file, &r, report); err != nil {
+	if err := m.compareHead(ctx, file, tokens, &r, report); err != nil {
 		return r, err
 	}
-	r.Short, r.Long, err = m.passages.compare(ctx, m.runtime, m.noise, counter(report, "tokens", m.passages.tokens(), "scoring the evaluation text"))
+	r.Short, r.Long, err = passages.compare(ctx, m.runtime, match, m.noise, counter(report, "tokens", passages.tokens(), "scoring the evaluation text"))
 	r.addLoss(m.loss)
 	r.judge(cmp.Or(m.options.MaxKL, DefaultMaxKL))
 	return r, err
@@ -283,7 +263,7 @@ func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report p
 
 // asFile returns a prompt as the file's runtime would read it, and notes the faults that it shows. If
 // the file cannot format the prompt, it gets the original's text, so that its weights are still judged.
-func (m *Original) asFile(f format, i int, r *Result) []int32 {
+func (m *Original) asFile(f format, match *pairing.Match, i int, r *Result) []int32 {
 	p, text := m.prompts[i], m.texts[i]
 	if m.chat {
 		own, err := f.render(p)
@@ -299,10 +279,11 @@ func (m *Original) asFile(f format, i int, r *Result) []int32 {
 			}
 		}
 	}
-	if tokens := f.encode([]byte(text)); !slices.Equal(tokens, m.tokens[i]) {
+	tokens := f.encode([]byte(text))
+	if !slices.Equal(match.ToOriginal(tokens), m.tokens[i]) && !m.excusesSpacing(f, r.Tokenizer) {
 		r.fault(KindTokenizer, p, fmt.Sprintf("the file tokenizes the prompt differently from the original: %d tokens instead of %d", len(tokens), len(m.tokens[i])))
 	}
-	return m.tokens[i]
+	return match.ToFile(match.Spell(m.tokens[i]))
 }
 
 // fault notes a fault of the file with the first prompt that shows it.
@@ -360,15 +341,22 @@ func (m *Original) review(i int, a, original *Answer) {
 }
 
 // departures counts the tokens of the original's answer to a prompt in whose place the loaded model
-// would write another one. It cannot follow from a token on that is beyond its vocabulary.
-func (m *Original) departures(ctx context.Context, i, vocab int) (n int, err error) {
-	path := m.answers[i].ids
-	if at := slices.IndexFunc(path, func(id int32) bool { return int(id) >= vocab }); at >= 0 {
-		if path, n = path[:at], len(path)-at; at == 0 {
-			return n, nil
+// would write another one. It cannot follow from a token on that it lacks, so all later ones count,
+// unless that token is padding.
+func (m *Original) departures(ctx context.Context, i int, match *pairing.Match) (n int, err error) {
+	written := m.answers[i].ids
+	path := match.ToFile(written)
+	if lacking := pairing.Unpaired(path); lacking != nil {
+		path = path[:lacking[0]]
+		if !match.PadsOriginal(written[len(path)]) {
+			n = len(written) - len(path)
 		}
 	}
-	top, err := m.runtime.Top(ctx, evaluator.Passage{Tokens: slices.Concat(m.tokens[i], path), From: len(m.tokens[i])})
+	if len(path) == 0 {
+		return n, nil
+	}
+	prompt := match.ToFile(match.Spell(m.tokens[i]))
+	top, err := m.runtime.Top(ctx, evaluator.Passage{Tokens: slices.Concat(prompt, path), From: len(prompt)})
 	for j, token := range top {
 		if token != path[j] {
 			n++
@@ -377,13 +365,14 @@ func (m *Original) departures(ctx context.Context, i, vocab int) (n int, err err
 	return n, err
 }
 
-// choose returns the loaded model's answers to the task.
-func (m *Original) choose(ctx context.Context, report payload.Reporter) ([]int, error) {
-	if len(m.choices.Windows) == 0 {
+// choose returns the loaded model's answers to the task, which it reads through encode.
+func (m *Original) choose(ctx context.Context, encode func([]byte) []int32, report payload.Reporter) ([]int, error) {
+	tokens := m.options.Task.Encode(encode, m.config.Within(1<<30))
+	if len(tokens.Windows) == 0 {
 		return nil, nil
 	}
-	progress := report.Count(payload.Progress{Total: int64(len(m.choices.Windows)), Unit: "choices"})
-	nll, err := choices.Score(ctx, m.runtime, nil, m.choices, choices.Options{Progress: progress})
+	progress := report.Count(payload.Progress{Total: int64(len(tokens.Windows)), Unit: "choices"})
+	nll, err := choices.Score(ctx, m.runtime, nil, tokens, choices.Options{Progress: progress})
 	if err != nil {
 		return nil, err
 	}

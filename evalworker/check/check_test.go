@@ -17,6 +17,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/modeltest"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -364,7 +365,7 @@ func TestNotTested(t *testing.T) {
 	}
 }
 
-// TestPadding: embeddings may differ by padding and by nothing else.
+// TestPadding: a file passes with other padding, and fails if it has lost a token that prompts need.
 func TestPadding(t *testing.T) {
 	padded, bare := checkpoint(t, template), checkpointOf(t, template, 257)
 	for _, pair := range [][2]*model.Checkpoint{{padded, bare}, {bare, padded}} {
@@ -372,18 +373,10 @@ func TestPadding(t *testing.T) {
 			t.Errorf("%s, %q", r.Verdict, r.Notes)
 		}
 	}
-	f, err := formatOf(padded)
-	if err != nil {
-		t.Fatal(err)
-	}
-	shape := modeltest.Families()["llama"]
-	withoutStop, err := model.Open(modeltest.FolderOf(t, *shape))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = withoutStop.Close() }()
-	if err := (&Original{checkpoint: padded, config: padded.Config(), format: f}).Fits(withoutStop); !errors.Is(err, fault.ErrJob) {
-		t.Errorf("a file that has lost a token: %v", err)
+	withoutStop := openPath(t, modeltest.FolderOf(t, *modeltest.Families()["llama"]))
+	r := compared(t, padded, withoutStop, puppet{answer: sound}, puppet{answer: sound}, Options{})
+	if r.Passed || !r.Tokenizer.Has(pairing.KindMissing) {
+		t.Errorf("a file that has lost a token: %s, %q", r.Verdict, r.Tokenizer.Lines())
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/objective"
 )
@@ -93,6 +94,25 @@ func (p passages) tokens() (n int) {
 	return n
 }
 
+// spelled returns the passages with only the tokens that a file has too, in the original's ids.
+// They keep their length, and their last tokens stay the same at both contexts.
+func (p passages) spelled(match *pairing.Match) passages {
+	spell := func(list []evaluator.Passage) (out []evaluator.Passage) {
+		for _, x := range list {
+			first, rest := match.Spell(x.Tokens[:1]), match.Spell(x.Tokens[1:])
+			rest = rest[max(0, len(rest)+len(first)-len(x.Tokens)):]
+			out = append(out, evaluator.Passage{Tokens: slices.Concat(first, rest), From: x.From})
+		}
+		return out
+	}
+	return passages{spell(p.short), spell(p.long)}
+}
+
+func (p passages) equal(other passages) bool {
+	same := func(a, b evaluator.Passage) bool { return slices.Equal(a.Tokens, b.Tokens) }
+	return slices.EqualFunc(slices.Concat(p.short, p.long), slices.Concat(other.short, other.long), same)
+}
+
 // noise is the runtime's own noise at both contexts, see [Divergence].
 type noise struct{ short, long float64 }
 
@@ -121,10 +141,10 @@ func (p passages) teach(ctx context.Context, rt evaluator.Runtime, longNoise boo
 
 // compare measures the loaded model beside the kept predictions. long is nil if there is no long
 // passage.
-func (p passages) compare(ctx context.Context, rt evaluator.Runtime, n noise, step func(tokens int)) (short, long *Divergence, err error) {
+func (p passages) compare(ctx context.Context, rt evaluator.Runtime, match *pairing.Match, n noise, step func(tokens int)) (short, long *Divergence, err error) {
 	var each [][]float64
 	for _, x := range slices.Concat(p.short, p.long) {
-		kl, err := rt.KL(ctx, x)
+		kl, err := rt.KL(ctx, evaluator.Passage{Tokens: match.ToFile(x.Tokens), From: x.From})
 		if err != nil {
 			return nil, nil, fmt.Errorf("at a context of %d tokens: %w", len(x.Tokens), err)
 		}

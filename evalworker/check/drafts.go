@@ -28,10 +28,10 @@ const (
 	draftTokens  = 64
 )
 
-// draft measures the head of a model on the first prompts.
-func (m *Original) draft(ctx context.Context, ck *model.Checkpoint, report payload.Reporter) (drafts.Acceptance, error) {
+// draft measures the head of a model on the first prompts, which are in its own tokens.
+func (m *Original) draft(ctx context.Context, ck *model.Checkpoint, prompts [][]int32, report payload.Reporter) (drafts.Acceptance, error) {
 	report(payload.Progress{Note: "drafting with the MTP head"})
-	return m.options.Drafter(ctx, ck.GGUFPath(), m.tokens[:min(draftPrompts, len(m.tokens))], draftTokens)
+	return m.options.Drafter(ctx, ck.GGUFPath(), prompts[:min(draftPrompts, len(prompts))], draftTokens)
 }
 
 // measureHead measures the original's head, if it has one and the runtime drafts with it.
@@ -39,7 +39,7 @@ func (m *Original) measureHead(ctx context.Context, ck *model.Checkpoint, report
 	if m.options.Drafter == nil || !drafts.HasHead(ck) {
 		return nil
 	}
-	a, err := m.draft(ctx, ck, report)
+	a, err := m.draft(ctx, ck, m.tokens, report)
 	if errors.Is(err, drafts.ErrUnavailable) {
 		m.untested = append(m.untested, Untested{TestDrafts, err.Error()})
 		return nil
@@ -49,7 +49,7 @@ func (m *Original) measureHead(ctx context.Context, ck *model.Checkpoint, report
 }
 
 // compareHead compares a file's head with the original's, if that was measured.
-func (m *Original) compareHead(ctx context.Context, file *model.Checkpoint, r *Result, report payload.Reporter) error {
+func (m *Original) compareHead(ctx context.Context, file *model.Checkpoint, prompts [][]int32, r *Result, report payload.Reporter) error {
 	if m.accepted == nil {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (m *Original) compareHead(ctx context.Context, file *model.Checkpoint, r *R
 		r.Notes = append(r.Notes, filepath.Base(file.GGUFPath())+" lacks the original's MTP head, so it cannot draft")
 		return nil
 	}
-	a, err := m.draft(ctx, file, report)
+	a, err := m.draft(ctx, file, prompts, report)
 	if err != nil && !errors.Is(err, drafts.ErrUnavailable) { // the same server has drafted with the original
 		return err
 	}

@@ -60,7 +60,7 @@ func TestHeads(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := Result{NotTested: m.untested}
-		if err := m.compareHead(t.Context(), c.file, &r, quiet); err != nil {
+		if err := m.compareHead(t.Context(), c.file, m.tokens, &r, quiet); err != nil {
 			t.Fatal(err)
 		}
 		r.judge(DefaultMaxKL)

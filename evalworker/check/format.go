@@ -19,6 +19,7 @@ type format struct {
 	tokenizer  *tokenizer.Tokenizer
 	encode     func([]byte) []int32     // with the token that begins a text
 	templates  map[string]*chatTemplate // by their names in GGUF files
+	gguf       bool
 }
 
 // Names of the templates that llama-server chooses from.
@@ -44,7 +45,8 @@ func formatOf(ck *model.Checkpoint) (f format, err error) {
 		}
 	}
 	add(defaultTemplate, f.vocabulary.ChatTemplate)
-	if ck.GGUFPath() == "" {
+	f.gguf = ck.GGUFPath() != ""
+	if !f.gguf {
 		for name, source := range f.vocabulary.ChatTemplates {
 			add(name, source)
 		}

@@ -60,6 +60,9 @@ func (r Result) Lines() (lines [][2]string) {
 	if r.Vocabulary != nil {
 		add("vocab", "%v", r.Vocabulary)
 	}
+	for _, text := range r.Tokenizer.Texts() {
+		add("vocab", "%s", text)
+	}
 	for _, p := range r.Problems {
 		add(LabelProblem, "%s; prompt %s: %q", p.Text, p.Name, shortened(p.Prompt))
 	}

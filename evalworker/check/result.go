@@ -8,6 +8,7 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/task"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/objective"
 )
 
@@ -43,6 +44,8 @@ type Result struct {
 	Drafts *Drafts     `json:"drafts,omitempty"`
 	// Vocabulary is set if the file has only some of the original's tokens.
 	Vocabulary *evaluator.VocabularyLoss `json:"vocabulary,omitempty"`
+	// Tokenizer is set if the file's padding, tokens or tokenizer differ from the original's.
+	Tokenizer *pairing.Report `json:"tokenizer,omitempty"`
 
 	Problems []Problem  `json:"problems"` // faults first
 	Notes    []string   `json:"notes,omitempty"`
@@ -172,6 +175,9 @@ func (r *Result) judge(maxKL float64) {
 		r.Passed, r.Verdict = true, fmt.Sprintf("answers about as the original does: %d of %d answers went wrong only in the file, %d only in the original", all.worse, r.Prompts, all.better)
 	default:
 		r.Passed, r.Verdict = true, "answers as the original does"
+	}
+	if r.Tokenizer.TokenizesDifferently() && !strings.Contains(r.Verdict, "tokenizer") {
+		r.Verdict += "; its tokenizer differs from the original's"
 	}
 	if r.findUntested(); r.Passed {
 		r.Verdict += r.untestedText()

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/internal/vocab"
 	"github.com/paretopress/paretopress/model"
-	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -18,7 +18,7 @@ import (
 // that has the file's tokens.
 func (m *Original) comparePruned(ctx context.Context, file *model.Checkpoint, kept vocab.Kept, report payload.Reporter) (r Result, err error) {
 	report(payload.Progress{Note: "mapping the vocabularies"})
-	m.untaught = true
+	m.taught = passages{}
 	cut := vocab.Cut{Model: m.checkpoint, Kept: kept, Record: vocab.RecordOf(file)}
 	err = cut.Temporary(ctx, "original", func(path string) (err error) {
 		teacher, err := model.OpenAny(path)
@@ -73,31 +73,68 @@ func (m *Original) narrowed(teacher *model.Checkpoint, cut vocab.Cut) (_ *Origin
 	if len(n.prompts) == 0 {
 		return nil, errors.New("all prompts are written in scripts that are pruned from its vocabulary")
 	}
-	n.choices = m.options.Task.Encode(n.format.encode, n.config.Within(1<<30))
 	n.passages, err = passagesOf(teacher, m.options.Text, m.options.Context)
 	return &n, err
 }
 
-// teachAgain restores the runtime's kept predictions if they are of another vocabulary.
-func (m *Original) teachAgain(ctx context.Context, report payload.Reporter) (err error) {
-	if !m.untaught {
+// teachAgain has the runtime keep the original's predictions for some passages, unless they are the
+// ones that it was taught last.
+func (m *Original) teachAgain(ctx context.Context, p passages, report payload.Reporter) (err error) {
+	if p.equal(m.taught) {
 		return nil
 	}
+	m.taught = passages{}
 	if _, err := m.runtime.Load(ctx, m.checkpoint); err != nil {
 		return err
 	}
-	step := counter(report, "tokens", m.passages.tokens(), "scoring the evaluation text")
-	m.noise, err = m.passages.teach(ctx, m.runtime, !m.options.SkipLongNoise, step)
-	m.untaught = err != nil
-	return err
+	evaluator.Pair(m.runtime, pairing.Own(m.checkpoint))
+	return m.teach(ctx, p, report)
 }
 
-// addLoss counts the loss of a pruned vocabulary, which may be nil, in the words for closeness.
+// teach has the runtime keep the predictions of the original, which must be loaded.
+func (m *Original) teach(ctx context.Context, p passages, report payload.Reporter) (err error) {
+	step := counter(report, "tokens", p.tokens(), "scoring the evaluation text")
+	if m.noise, err = p.teach(ctx, m.runtime, !m.options.SkipLongNoise, step); err != nil {
+		return err
+	}
+	m.taught = p
+	return nil
+}
+
+// excusesSpacing reports whether a file differs from the original only beside added tokens, and only
+// one of the two is a GGUF file. That format cannot express how such tokens treat white space.
+func (m *Original) excusesSpacing(file format, r *pairing.Report) bool {
+	return m.format.gguf != file.gguf && r.Has(pairing.KindSpacing) && !r.TokenizesDifferently()
+}
+
+// pairAnswers gives a file's answers the original's ids, and notes if the file writes padding more
+// often than the original does. No other test sees that, because the scores leave padding out.
+func (m *Original) pairAnswers(answers []Answer, match *pairing.Match, r *Result) {
+	file, original := 0, 0
+	for i := range answers {
+		if slices.ContainsFunc(answers[i].ids, match.PadsFile) {
+			file++
+		}
+		if slices.ContainsFunc(m.answers[i].ids, match.PadsOriginal) {
+			original++
+		}
+		if match.Reordered() {
+			answers[i].ids = match.ToOriginal(answers[i].ids)
+		}
+	}
+	if file > original {
+		r.Notes = append(r.Notes, fmt.Sprintf("%d of the file's answers contain padding tokens (original: %d), "+
+			"so the padding rows of its output layer may be damaged", file, original))
+	}
+}
+
+// addLoss counts the loss of a pruned vocabulary, which may be nil, and the tokenizer's differences
+// in the words for closeness.
 func (r *Result) addLoss(loss *evaluator.VocabularyLoss) {
 	r.Vocabulary = loss
 	for _, d := range []*Divergence{r.Short, r.Long} {
 		if d != nil {
-			d.Words = objective.Closeness(loss.Plus(d.KL.Value))
+			d.Words = r.Tokenizer.Closeness(loss.Plus(d.KL.Value))
 		}
 	}
 }

@@ -8,8 +8,10 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -45,8 +47,12 @@ type Key struct {
 	// Evaluator is a name in [Options.Evaluators]; empty: [Engine].
 	Evaluator string
 	// Teacher and TeacherDigest are the same for the model whose predictions the slot's
-	// [Slot.Teacher] has; empty: the slot's own. Both models must have the same head.
+	// [Slot.Teacher] has; empty: the slot's own. Both models must have the same width, and
+	// nearly the same tokens.
 	Teacher, TeacherDigest string
+	// SharedTokens limits all scores against the teacher to the tokens that both models have, so
+	// windows must have no others. Otherwise the teacher must have a row for every token.
+	SharedTokens bool
 	// Fold has the scales that are folded into the model, see [model.Fold.String]; empty: none.
 	Fold string
 }
@@ -66,8 +72,9 @@ type Slot struct {
 	Threads    int
 	Speed      float64 // recent speed in tokens per second, 0 if unknown
 
-	teacher    *Slot // the model of Key.Teacher; nil: none
-	engine     *Slot // the same model in the engine, for its gradients; nil until they are asked for
+	teacher    *Slot  // the model of Key.Teacher; nil: none
+	engine     *Slot  // the same model in the engine, for its gradients; nil until they are asked for
+	rows       string // of a teacher: the digest of its rows in the student's order; empty: all, as they are
 	file       *checkpoint
 	teachers   *teachers
 	levels     map[string]model.Replacement // levels of the last variants, by unit and name
@@ -163,12 +170,12 @@ func (p *Pool) load(key Key, path, teacher string) (*Slot, error) {
 	if err != nil || key.Teacher == "" {
 		return s, err
 	}
-	s.teacher, err = p.slot(Key{Ref: key.Teacher, Digest: key.TeacherDigest, Numerics: key.Numerics}, teacher, 0, s.Checkpoint)
+	s.teacher, err = p.slot(Key{Ref: key.Teacher, Digest: key.TeacherDigest, Numerics: key.Numerics, SharedTokens: key.SharedTokens}, teacher, 0, s.Checkpoint)
 	if err != nil {
 		p.unload(s)
 		return nil, fault.Setting("teacher", "%w", err)
 	}
-	s.Key.Teacher, s.Key.TeacherDigest = key.Teacher, s.teacher.Key.Digest
+	s.Key.Teacher, s.Key.TeacherDigest, s.Key.SharedTokens = key.Teacher, s.teacher.Key.Digest, key.SharedTokens
 	return s, nil
 }
 
@@ -233,7 +240,7 @@ func (p *Pool) slot(key Key, path string, cache int64, student *model.Checkpoint
 	if !ok {
 		return nil, fault.Mark(fault.ErrChanged, fmt.Errorf("model %s has SHA-256 %.12s, the run began with %.12s", key.Ref, ck.digest, key.Digest))
 	}
-	view, err := viewOf(pinned, key, student)
+	view, rows, err := viewOf(pinned, key, student)
 	if err != nil {
 		return nil, err
 	}
@@ -242,28 +249,34 @@ func (p *Pool) slot(key Key, path string, cache int64, student *model.Checkpoint
 		return nil, err
 	}
 	ck.users++
-	return &Slot{Evaluator: loaded, Key: key, Checkpoint: view, Threads: p.threads, file: ck, teachers: p.teachers,
-		levels: map[string]model.Replacement{}, importance: map[string][]float64{}}, nil
+	s := &Slot{Evaluator: loaded, Key: key, Checkpoint: view, Threads: p.threads, file: ck, teachers: p.teachers,
+		levels: map[string]model.Replacement{}, importance: map[string][]float64{}}
+	if view != pinned && rows != nil {
+		s.rows = durable.Digest([]byte(WindowKey(rows)))
+		s.Ignore(pairing.Unpaired(rows))
+	}
+	return s, nil
 }
 
 // viewOf returns a checkpoint with the scales of a key or, unless student is nil, as that model's
-// teacher.
-func viewOf(ck *model.Checkpoint, key Key, student *model.Checkpoint) (*model.Checkpoint, error) {
+// teacher, together with its [teacherRows].
+func viewOf(ck *model.Checkpoint, key Key, student *model.Checkpoint) (*model.Checkpoint, []int32, error) {
 	if student != nil {
-		if err := CanTeach(ck, student); err != nil {
-			return nil, err
+		rows, err := teacherRows(ck, student, key.SharedTokens)
+		if err != nil {
+			return nil, nil, err
 		}
-		return ck.WithVocab(student.Config().Vocab)
+		return ck.WithTokens(rows), rows, nil
 	}
 	if key.Fold != "" && key.Evaluator != "" {
-		return nil, fault.Job("--evaluator: the levels are for the model with scales folded in, "+
+		return nil, nil, fault.Job("--evaluator: the levels are for the model with scales folded in, "+
 			"which only %s can run; to use %s, export the model and evaluate the file", Engine, key.Evaluator)
 	}
 	fold, err := model.ParseFold(key.Fold)
 	if err == nil {
 		ck, err = ck.WithFold(fold)
 	}
-	return ck, fault.Mark(fault.ErrJob, err)
+	return ck, nil, fault.Mark(fault.ErrJob, err)
 }
 
 // shared returns the checkpoint of ref, whose file is at path. With listed, the list of its

@@ -28,7 +28,7 @@ type Runtime interface {
 	// the runtime computes it in small batches, as it does for an answer.
 	Teach(ctx context.Context, p Passage, noise bool) ([]float64, error)
 	// KL returns the KL divergence in nats from the kept predictions to the model's, for each scored
-	// token of a passage that was taught. Of vocabularies of two sizes, the common tokens count.
+	// token of a passage that was taught. Only the tokens that both models have count; see [Pair].
 	KL(ctx context.Context, p Passage) ([]float64, error)
 	// Close frees the model and the kept predictions.
 	Close()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/paretopress/paretopress/engine"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -17,7 +18,9 @@ type cpuRuntime struct {
 	model    *engine.Model
 	teachers map[string]*engine.Teacher // by WindowKey
 
-	loaded, taught *model.Checkpoint // of model, and of the last one that taught
+	loaded, taught         *model.Checkpoint // of model, and of the last one that taught
+	match                  *pairing.Match    // see [Pair]; nil until that is called
+	ignored, taughtIgnored []int32           // by model, and by the one that taught
 }
 
 // EngineRuntime returns the [Runtime] that is always there. It computes in exact numerics with
@@ -37,11 +40,17 @@ func (r *cpuRuntime) Close() {
 
 func (r *cpuRuntime) Load(_ context.Context, ck *model.Checkpoint) (ends []int32, err error) {
 	r.Close()
-	r.loaded = ck
+	r.loaded, r.match, r.ignored = ck, nil, nil
 	if r.model, err = engine.Load(ck, engine.Options{Threads: r.options.Threads, Cache: max(0, r.options.Cache)}); err != nil {
 		return nil, err
 	}
 	return ck.EndTokens()
+}
+
+// Pair implements [Pair].
+func (r *cpuRuntime) Pair(match *pairing.Match) {
+	r.match, r.ignored = match, pairing.Unpaired(match.OriginalRows())
+	r.model.Ignore(r.ignored)
 }
 
 // errAnswered ends the writing of texts that have all ended.
@@ -120,36 +129,43 @@ func (r *cpuRuntime) Teach(ctx context.Context, p Passage, noise bool) ([]float6
 	if err != nil {
 		return nil, err
 	}
-	r.taught = r.loaded
+	r.taught, r.taughtIgnored = r.loaded, r.ignored
 	if r.teachers[WindowKey(p.Tokens)] = t; !noise {
 		return nil, nil
 	}
 	return make([]float64, len(p.Tokens)-p.From), nil // no bit depends on the batches
 }
 
+var errNotTaught = errors.New("evaluator: the passage was not taught")
+
 func (r *cpuRuntime) KL(ctx context.Context, p Passage) ([]float64, error) {
-	t := r.teachers[WindowKey(p.Tokens)]
-	if t == nil {
-		return nil, errors.New("evaluator: the passage was not taught")
+	if r.taught == nil {
+		return nil, errNotTaught
 	}
-	m := r.model
-	if is, was := r.loaded.Config().Vocab, r.taught.Config().Vocab; is != was {
-		// The kept predictions are normalised over other tokens, so both models predict again.
-		o := engine.Options{Threads: r.options.Threads, Vocab: min(is, was)}
-		teacher, err := engine.Load(r.taught, o)
+	if r.match == nil {
+		match, err := pairing.Compare(r.taught, r.loaded)
+		if err != nil {
+			return nil, err
+		}
+		r.Pair(match)
+	}
+	t := r.teachers[WindowKey(r.match.ToOriginal(p.Tokens))]
+	if t == nil {
+		return nil, errNotTaught
+	}
+	if !r.match.SameRows() || !slices.Equal(r.ignored, r.taughtIgnored) {
+		// The kept predictions are for other rows, so the teacher predicts again in the model's order.
+		teacher, err := engine.Load(r.taught.WithTokens(r.match.OriginalRows()), engine.Options{Threads: r.options.Threads})
 		if err != nil {
 			return nil, err
 		}
 		defer teacher.Close()
+		teacher.Ignore(r.ignored)
 		if t, err = teacher.Teach(ctx, [][]int32{p.Tokens}, nil, nil); err != nil {
 			return nil, err
 		}
-		if m, err = engine.Load(r.loaded, o); err != nil {
-			return nil, err
-		}
-		defer m.Close()
 	}
-	out, err := m.Score(ctx, [][]int32{p.Tokens}, t, []model.Variant{nil}, nil)
+	out, err := r.model.Score(ctx, [][]int32{p.Tokens}, t, []model.Variant{nil}, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -1,14 +1,11 @@
 package evaluator
 
 import (
-	"bytes"
 	"context"
 	"slices"
 	"sync"
 
-	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/machine"
-	"github.com/paretopress/paretopress/model"
 )
 
 // teachers is a least-recently-used cache of the dense models' predictions for windows, limited in
@@ -26,7 +23,7 @@ type teachers struct {
 // teacherKey identifies a teacher by its model and its window.
 type teacherKey struct {
 	model    string // digest
-	vocab    int    // rows of its head: see model.Checkpoint.WithVocab
+	rows     string // see Slot.rows
 	numerics Numerics
 	by       string // evaluator
 	window   string // tokens, see [WindowKey]
@@ -69,7 +66,7 @@ func (s *Slot) CountedTeacher(ctx context.Context, windows [][]int32, progress f
 	t, digest := s.teachers, s.Digest()
 	keys := make([]teacherKey, len(windows))
 	for i, w := range windows {
-		keys[i] = teacherKey{digest, s.Config().Vocab, s.Key.Numerics, s.Key.Evaluator, WindowKey(w)}
+		keys[i] = teacherKey{digest, s.rows, s.Key.Numerics, s.Key.Evaluator, WindowKey(w)}
 	}
 	found := make([]Teacher, len(windows))
 	if t.find(keys, found) {
@@ -105,28 +102,6 @@ func (s *Slot) CountedTeacher(ctx context.Context, windows [][]int32, progress f
 	}
 	return s.Join(found...), nil
 }
-
-// CanTeach returns an error unless a model's predictions can be compared with another model's.
-// Their embeddings may be padded to different numbers of rows.
-func CanTeach(teacher, m *model.Checkpoint) error {
-	from, to := teacher.Config(), m.Config()
-	a, errA := teacher.Tokenizer()
-	b, errB := m.Tokenizer()
-	padded := errA == nil && errB == nil && max(a.Vocab(), b.Vocab()) <= min(from.Vocab, to.Vocab)
-	if from.Vocab != to.Vocab && !padded || from.Hidden != to.Hidden {
-		return fault.Job("the original's head is %d x %d, and the other model's %d x %d: they are not versions of one model", from.Vocab, from.Hidden, to.Vocab, to.Hidden)
-	}
-	if errA != nil || errB != nil {
-		return nil // a model without a tokenizer can still score tokens
-	}
-	if ids := b.Encode([]byte(sampleText)); !bytes.Equal(a.Decode(ids), b.Decode(ids)) {
-		return fault.Job("it has a different vocabulary: it decodes the model's tokens for %.20q as %.20q", b.Decode(ids), a.Decode(ids))
-	}
-	return nil
-}
-
-// sampleText has tokens by which vocabularies of one size differ.
-const sampleText = "The history of physics, from 1543 on: naïve theories fell.\nfunc main() {\n\treturn 42\n}\n"
 
 // WindowKey returns the tokens of a window as a string, for use as a map key.
 func WindowKey(window []int32) string {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/paretopress/paretopress/internal/vocab"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -48,7 +48,11 @@ const lossWindows = 8
 // The copy renormalizes the original's probabilities. So the ratio of the two probabilities of any
 // kept token is the original's probability of all kept tokens.
 func MeasureVocabulary(ctx context.Context, rt Runtime, original, pruned *model.Checkpoint, windows [][]int32) (*VocabularyLoss, error) {
-	kept := vocab.Match(original, pruned)
+	match, err := pairing.Compare(original, pruned)
+	if err != nil {
+		return nil, err
+	}
+	kept := match.Kept
 	if kept == nil || len(windows) == 0 {
 		return nil, errors.New("evaluator: want a model, its pruned copy and at least one window")
 	}
@@ -85,6 +89,7 @@ func tokenLosses(ctx context.Context, rt Runtime, ck *model.Checkpoint, windows 
 	if _, err := rt.Load(ctx, ck); err != nil {
 		return nil, err
 	}
+	Pair(rt, pairing.Own(ck)) // Padding is not among the removed tokens.
 	for _, w := range windows {
 		each, err := scorer.TokenNLL(ctx, w)
 		if err != nil {

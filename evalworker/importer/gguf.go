@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/packed"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 )
@@ -47,11 +48,17 @@ func sameModel(ck, theirs *model.Checkpoint) error {
 	if got, want := blocks(theirs.Config()), blocks(ck.Config()); got != want {
 		return fmt.Errorf("the file is from another model: it has %d layers, not %d", got, want)
 	}
+	if _, err := pairing.Compare(ck, theirs); err != nil {
+		return fmt.Errorf("the file is from another model: %w", err)
+	}
 	optional := ck.OptionalTensors()
 	for _, want := range ck.Config().Tensors() {
 		own, err := ck.Tensor(want.Name)
 		if err != nil {
 			continue // of a type that is only copied
+		}
+		if t, err := theirs.Tensor(want.Name); err == nil && hasTokenRows(ck, want.Name) && t.Cols() == own.Cols() {
+			continue // Its rows are paired by their tokens.
 		}
 		w, err := theirs.Counterpart(ck, want.Name)
 		if err != nil && (optional[want.Name] || joinable.MatchString(want.Name)) {
@@ -68,6 +75,31 @@ func sameModel(ck, theirs *model.Checkpoint) error {
 		}
 	}
 	return nil
+}
+
+// hasTokenRows reports whether a tensor or a unit of a model has one row for each token.
+func hasTokenRows(ck *model.Checkpoint, name string) bool {
+	return ck.Config().HasTokenRows(name) || ck.Config().HasTokenRows(strings.TrimSuffix(name, ".weight"))
+}
+
+// rowsFor returns a file's rows of a matrix, in the model's order. It returns nil for a matrix with
+// a row for each token if the file lacks one of the model's tokens. A row that only pads the model
+// and has no counterpart gets First -1, which stands for zeros.
+func rowsFor(ck, theirs *model.Checkpoint, match *pairing.Match, unit string) (rows model.RowRanges, err error) {
+	if !hasTokenRows(ck, unit) || match.SameRows() {
+		return theirs.Counterpart(ck, unit)
+	}
+	t, err := theirs.Tensor(unit)
+	if err != nil {
+		return nil, err
+	}
+	for id, row := range match.FileRows() {
+		if row < 0 && !match.PadsOriginal(int32(id)) {
+			return nil, nil
+		}
+		rows = append(rows, model.RowRange{Tensor: t, First: int(row), Rows: 1})
+	}
+	return rows, nil
 }
 
 // joinable matches the biases that --fuse-qkv joins, so that two files have other names for them.
@@ -127,10 +159,14 @@ func readGGUF(ck *model.Checkpoint, name, tag, path string, put putFunc) (err er
 		return err
 	}
 	defer func() { err = errors.Join(err, theirs.Close()) }()
+	match, err := pairing.Compare(ck, theirs)
+	if err != nil {
+		return err
+	}
 	found, optional := false, ck.OptionalTensors()
 	for _, m := range ck.Config().Matrices() {
-		rows, err := theirs.Counterpart(ck, m.Name)
-		if err != nil && optional[m.Name] {
+		rows, err := rowsFor(ck, theirs, match, m.Name)
+		if err != nil && optional[m.Name] || err == nil && rows == nil {
 			continue
 		}
 		if err != nil {
@@ -174,6 +210,10 @@ func blocksOf(w model.RowRanges, kind packed.GGMLType) (*packed.GGML, error) {
 	rows, cols := w.Shape()
 	data := make([]byte, 0, kind.Bytes(rows, cols))
 	for _, r := range w {
+		if r.First < 0 { // A block of zero bytes holds zeros in every type.
+			data = append(data, make([]byte, kind.Bytes(r.Rows, cols))...)
+			continue
+		}
 		for row := range r.Rows {
 			data = append(data, r.Tensor.Row(r.First+row)...)
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/internal/vocab"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -39,12 +39,17 @@ type File struct {
 	Answers    [][]int      // the index of the chosen answer, by task and question
 	AnsweredBy string       // the runtime that computed the answers; empty for the engine
 	PerWindow  rundir.Score // for paired differences; with Vocabulary, the windows are the file's own
-	Err        error        // If it is set, it matches [fault.ErrNotFinite], and no score is valid.
+	// TextDigest identifies the windows. Only files with the same digest have paired differences.
+	TextDigest string
+	Err        error // If it is set, it matches [fault.ErrNotFinite], and no score is valid.
 
 	ref        string
 	checkpoint *model.Checkpoint
-	pruned     bool // Either the file or the original has only some of the other's tokens.
+	match      *pairing.Match // with the original; the original is paired with itself
 }
+
+// pruned reports whether the file is a version of the original with a pruned vocabulary.
+func (f *File) pruned() bool { return f.match.Kept != nil }
 
 func (f *File) name() string { return filepath.Base(f.ref) }
 
@@ -59,8 +64,9 @@ type comparison struct {
 
 // Files compares stored models with their original on a text and on tasks, and returns their scores
 // in the order of in.Models. The original is computed once, and again on the text for each file
-// whose vocabulary has another size. A file of another model gives an error that matches
-// [fault.ErrJob] before anything is computed.
+// whose vocabulary has other rows. Tokens are paired as package pairing describes, and every score
+// is normalized over the tokens that a file shares with the original. A file of another model gives
+// an error that matches [fault.ErrJob] before anything is computed.
 func Files(ctx context.Context, h *host.Host, in FilesInput, report payload.Reporter) (original *File, files []*File, err error) {
 	var all []*File
 	for _, ref := range append([]string{in.Teacher}, in.Models...) {
@@ -147,6 +153,7 @@ func (f *File) record(err error) error {
 // check refuses files that cannot be compared with the original.
 func (c *comparison) check(context.Context) error {
 	original := c.original.checkpoint
+	c.original.match = pairing.Own(original)
 	for _, f := range c.files {
 		if c.usesLlama() && f.checkpoint.GGUFPath() == "" {
 			advice := "leave out --evaluator llama"
@@ -155,8 +162,7 @@ func (c *comparison) check(context.Context) error {
 			}
 			return fault.Job("%s is not a GGUF file, so llama.cpp cannot run it; %s", f.ref, advice)
 		}
-		f.pruned = vocab.Match(original, f.checkpoint) != nil || vocab.Match(f.checkpoint, original) != nil
-		if err := c.checkShapes(f); err != nil {
+		if err := c.pair(f); err != nil {
 			return fault.Job("%s cannot be compared with %s: %w; name only files that were made from this original",
 				f.ref, c.Teacher, err)
 		}
@@ -172,22 +178,20 @@ func (c *comparison) check(context.Context) error {
 	return original.CheckUsed()
 }
 
-// checkShapes returns an error if a file is of another model. The engine also compares models whose
-// layers were pruned, so it needs only the same head.
-func (c *comparison) checkShapes(f *File) error {
-	if f.pruned {
-		return nil // vocab.Match has compared the tokens and the widths.
-	}
+// pair pairs a file's tokens with the original's, and returns an error if it is of another model.
+// The engine also compares models whose layers were pruned.
+func (c *comparison) pair(f *File) (err error) {
 	original, file := c.original.checkpoint, f.checkpoint
+	if f.match, err = pairing.Compare(original, file); err != nil {
+		return err
+	}
+	f.Tokenizer = f.match.Report()
+	if f.Tokenizer.TokenizesDifferently() && c.unpruned == "" { // The call that made the copy has warned.
+		c.warn("%s %s", f.name(), tokenizesDifferently)
+	}
 	foreign := foreignMatrix(original, file)
 	if c.usesLlama() && foreign != "" {
 		return fmt.Errorf("the original has no matrix like %s: they are not versions of one model", foreign)
-	}
-	if c.usesLlama() && original.Config().Vocab != file.Config().Vocab {
-		return nil // llama.cpp leaves out the padding.
-	}
-	if err := evaluator.CanTeach(original, file); err != nil {
-		return err
 	}
 	reshaped := foreign != "" || original.Config().Layers != file.Config().Layers
 	if reshaped && len(c.files) > 1 && !c.HasText() {
@@ -197,7 +201,7 @@ func (c *comparison) checkShapes(f *File) error {
 }
 
 // foreignMatrix returns the name of a matrix of a file that its original does not have, or "". The
-// file may have fewer experts, other joined matrices, or an MTP head that the original lacks.
+// file may have other tokens, fewer experts, other joined matrices, or an additional MTP head.
 func foreignMatrix(original, file *model.Checkpoint) string {
 	shapes := map[string][2]int{} // by GGUF name, since only one of the two may be a listed model
 	for _, m := range original.Config().Matrices() {
@@ -205,6 +209,9 @@ func foreignMatrix(original, file *model.Checkpoint) string {
 	}
 	optional := file.OptionalTensors()
 	for _, m := range file.Config().Matrices() {
+		if file.Config().HasTokenRows(m.Name) {
+			m.Rows = shapes[m.Tensor][0]
+		}
 		if optional[m.Name] || shapes[m.Tensor] == [2]int{m.Rows, m.Cols} {
 			continue
 		}

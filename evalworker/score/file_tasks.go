@@ -9,7 +9,9 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/internal/choices"
+	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -56,6 +58,15 @@ func newLlamaRuntime(ctx context.Context, o evaluator.Options) (evaluator.Runtim
 	return llama.NewRuntime(ctx, libraries, o.WithDefaults().Threads)
 }
 
+// forTasks returns the match by which a file reads questions. It gets the original's tokens, unless
+// its vocabulary is pruned.
+func (f *File) forTasks() *pairing.Match {
+	if f.pruned() {
+		return pairing.Own(f.checkpoint)
+	}
+	return f.match
+}
+
 func (c *comparison) answerInLlama(ctx context.Context, f *File, report payload.Reporter) error {
 	rt, err := newLlamaRuntime(ctx, c.host.Options)
 	if err != nil {
@@ -65,6 +76,7 @@ func (c *comparison) answerInLlama(ctx context.Context, f *File, report payload.
 	if _, err := rt.Load(ctx, f.checkpoint); err != nil {
 		return err
 	}
+	evaluator.Pair(rt, f.forTasks())
 	f.AnsweredBy = rt.String()
 	return c.answer(ctx, rt, f, "", report)
 }
@@ -79,6 +91,8 @@ func (c *comparison) answerInEngine(ctx context.Context, f *File, report payload
 	if err != nil {
 		return err
 	}
+	s.Ignore(pairing.Unpaired(f.forTasks().OriginalRows()))
+	defer s.Ignore(nil)
 	settings := fmt.Sprint(s.Numerics())
 	if s.Numerics() == evaluator.Fast {
 		settings += " " + kernel.Active()
@@ -92,15 +106,22 @@ func (c *comparison) answerInEngine(ctx context.Context, f *File, report payload
 // answer sets the answers of a file that a runtime has loaded. settings names whatever else the
 // saved scores depend on.
 func (c *comparison) answer(ctx context.Context, rt evaluator.Runtime, f *File, settings string, report payload.Reporter) error {
-	encode, err := corpus.Latest.Encoder(f.checkpoint)
+	match, reader := f.forTasks(), c.original
+	if f.pruned() {
+		reader = f
+	}
+	encode, err := corpus.Latest.Encoder(reader.checkpoint)
 	if err != nil {
 		return err
+	}
+	if ignored := pairing.Unpaired(match.OriginalRows()); ignored != nil {
+		settings += " ignored=" + durable.Digest(durable.EncodeJSON(ignored))
 	}
 	before := 0
 	o := choices.Options{Dir: c.SavedScores, Variant: settings}
 	o.Progress = func(done int) { report(payload.Progress{Done: int64(before + done)}) }
 	for _, questions := range c.Tasks {
-		tokens := questions.Encode(encode, f.checkpoint.Config().MaxPositions)
+		tokens := questions.Encode(match.Encoder(encode), f.checkpoint.Config().MaxPositions)
 		nll, err := choices.Score(ctx, rt, f.checkpoint, tokens, o)
 		if err != nil {
 			return err

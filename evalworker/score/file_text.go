@@ -10,6 +10,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/internal/machine"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -23,20 +24,56 @@ func (c *comparison) scoreText(ctx context.Context) error {
 	if c.noText {
 		return nil
 	}
-	together := slices.DeleteFunc(slices.Clone(c.files), func(f *File) bool { return f.pruned || f.Err != nil })
-	if len(together) > 0 {
-		if err := c.scoreTogether(ctx, together); err != nil {
+	groups, err := c.groupByWindows()
+	if err != nil {
+		return err
+	}
+	for _, g := range groups {
+		if err := c.scoreTogether(ctx, g.files, g.windows); err != nil {
 			return err
 		}
 	}
 	for _, f := range c.files {
-		if f.pruned && f.Err == nil {
+		if f.pruned() && f.Err == nil {
 			if err := f.record(c.scorePruned(ctx, f)); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// group has files that are scored on the same windows, which are in the original's ids.
+type group struct {
+	windows corpus.Windows
+	files   []*File
+}
+
+// groupByWindows groups the files that have no error and no pruned vocabulary. There is usually
+// only one group.
+func (c *comparison) groupByWindows() (groups []group, err error) {
+	text := pairedText{in: c.Input, original: c.original.checkpoint}
+	said := map[string]bool{"": true}
+	for _, f := range c.files {
+		if f.pruned() || f.Err != nil {
+			continue
+		}
+		windows, note, err := text.windowsFor(f)
+		if err != nil {
+			return nil, err
+		}
+		if !said[note] {
+			said[note] = true
+			c.warn("%s", note)
+		}
+		f.TextDigest = digestOf(windows)
+		at := slices.IndexFunc(groups, func(g group) bool { return g.files[0].TextDigest == f.TextDigest })
+		if at < 0 {
+			at, groups = len(groups), append(groups, group{windows: windows})
+		}
+		groups[at].files = append(groups[at].files, f)
+	}
+	return groups, nil
 }
 
 // scorePruned scores a file on the tokens that it shares with the original.
@@ -51,28 +88,18 @@ func (c *comparison) scorePruned(ctx context.Context, f *File) error {
 		if err != nil {
 			return Result{}, err
 		}
-		f.PerWindow = files[0].PerWindow
+		f.PerWindow, f.TextDigest = files[0].PerWindow, files[0].TextDigest
 		return files[0].Result, files[0].Err
 	})
 	if err == nil {
+		res.Tokenizer = f.Tokenizer
 		f.Result = res
 	}
 	return err
 }
 
-// scoreTogether scores files that have the original's tokens on the same windows.
-func (c *comparison) scoreTogether(ctx context.Context, files []*File) error {
-	reader := c.original
-	if len(c.files) == 1 && !c.usesLlama() {
-		reader = files[0] // A fine-tuned model may have its own chat template.
-	}
-	windows, note, err := c.windows(reader.checkpoint)
-	if err != nil {
-		return err
-	}
-	if note != "" {
-		c.warn("%s", note)
-	}
+// scoreTogether scores files on the same windows.
+func (c *comparison) scoreTogether(ctx context.Context, files []*File, windows corpus.Windows) (err error) {
 	score := c.scoreVariants
 	if c.usesLlama() && !c.HasText() {
 		score = c.scoreInLlama
@@ -101,12 +128,12 @@ func (c *comparison) scoreInLlama(ctx context.Context, files []*File, windows co
 		return err
 	}
 	defer c.host.Pool.Release(s)
-	var paths []string
+	var stored []llama.File
 	for _, f := range files {
-		paths = append(paths, f.checkpoint.GGUFPath())
+		stored = append(stored, llama.File{Path: f.checkpoint.GGUFPath(), Match: f.match})
 	}
 	elapsed := machine.Stopwatch()
-	outcomes, err := s.Evaluator.(*llama.Model).ScoreFiles(ctx, paths, windows.Tokens, func(file int) {
+	outcomes, err := s.Evaluator.(*llama.Model).CompareFiles(ctx, stored, windows.Tokens, windows.Counted, func(file int) {
 		progress.Done++
 		progress.Note = originalNote
 		if file >= 0 {
@@ -119,7 +146,9 @@ func (c *comparison) scoreInLlama(ctx context.Context, files []*File, windows co
 	for i, o := range outcomes {
 		files[i].Evaluator, files[i].Err = s.Computes(), o.Err
 		AddWindows(&files[i].PerWindow, o.Windows)
-		AddPositions(&files[i].PerWindow, o)
+		if windows.Counted == nil {
+			AddPositions(&files[i].PerWindow, o)
+		}
 	}
 	return err
 }
@@ -179,7 +208,7 @@ func (c *comparison) scorePart(ctx context.Context, f *File, part corpus.Windows
 		return nil
 	}
 	key := c.key(f.ref, evaluator.Engine)
-	key.Teacher = c.Teacher
+	key.Teacher, key.SharedTokens = c.Teacher, true
 	if c.needsLlama() {
 		key = c.key(c.Teacher, llama.Name)
 	}
@@ -188,6 +217,12 @@ func (c *comparison) scorePart(ctx context.Context, f *File, part corpus.Windows
 		return f.record(err)
 	}
 	defer c.host.Pool.Release(s)
+	if c.needsLlama() { // The slot has the original's rows.
+		s.Ignore(pairing.Unpaired(f.match.FileRows()))
+		defer s.Ignore(nil)
+	} else {
+		part = inFileIDs(part, f.match)
+	}
 	v, err := c.variant(ctx, s, f)
 	if err != nil {
 		return f.record(err)
@@ -205,7 +240,7 @@ func (c *comparison) scorePart(ctx context.Context, f *File, part corpus.Windows
 // itself. llama.cpp has loaded the original and gets the file's matrices, as it does in a run.
 func (c *comparison) variant(ctx context.Context, s *evaluator.Slot, f *File) (v model.Variant, err error) {
 	if s.Key.Evaluator == llama.Name {
-		return matricesOf(f.checkpoint, f.ref, s.Checkpoint)
+		return matricesOf(f.checkpoint.WithTokens(f.match.FileRows()), f.ref, s.Checkpoint)
 	}
 	if f == c.original {
 		return nil, nil

@@ -17,6 +17,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/training"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/objective"
@@ -88,6 +89,18 @@ type Result struct {
 	RoundedInputs bool // the engine has rounded inputs as llama.cpp does, see [Input.ExactInputs]
 
 	Vocabulary *evaluator.VocabularyLoss // nil unless the model has only some of the original's tokens
+	// Tokenizer says how the model's vocabulary and tokenizer differ from its teacher's, or is nil.
+	Tokenizer *pairing.Report
+}
+
+// Closeness returns the KL divergence, which must be set, in words. They also account for a pruned
+// vocabulary and for a different tokenizer.
+func (r Result) Closeness() string {
+	words := r.Tokenizer.Closeness(r.Vocabulary.Plus(r.KL.Value))
+	if words != r.Tokenizer.Closeness(r.KL.Value) {
+		words += ", counting the removed tokens"
+	}
+	return words
 }
 
 // setText sets the scores on the text, with those beside a teacher if kl is set.
@@ -123,6 +136,7 @@ func Model(ctx context.Context, h *host.Host, in Input, report payload.Reporter)
 	}
 	key := in.key(in.Model, in.Evaluator)
 	key.Teacher, key.Fold = in.Teacher, evaluator.FoldOf(in.Bank)
+	key.SharedTokens = in.Teacher != "" && in.bytes == 0 // A point of a run is measured as the run did.
 	s, err := h.Acquire(ctx, key)
 	if err != nil {
 		return out, err
@@ -130,7 +144,12 @@ func Model(ctx context.Context, h *host.Host, in Input, report payload.Reporter)
 	defer h.Pool.Release(s)
 	var windows corpus.Windows
 	if in.Text != "" || in.Task == "" {
-		if windows, out.Note, err = in.windows(s.Checkpoint); err != nil {
+		if key.SharedTokens {
+			windows, err = in.besideTeacher(ctx, h, &out)
+		} else {
+			windows, out.Note, err = in.windows(s.Checkpoint)
+		}
+		if err != nil {
 			return out, err
 		}
 	}

@@ -11,11 +11,12 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator/llama"
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/internal/vocab"
 	"github.com/paretopress/paretopress/model"
 )
 
-// errSameVocabulary means that neither of two models is a pruned version of the other.
+// errSameVocabulary means that a model is not a pruned version of its teacher.
 var errSameVocabulary = errors.New("no vocabulary is pruned")
 
 // withModels calls use with two open models.
@@ -34,24 +35,24 @@ func withModels(ctx context.Context, o evaluator.Options, first, second string, 
 	return use(both[0], both[1])
 }
 
-// acrossVocabularies scores a model against a teacher if one of the two has a pruned vocabulary.
-// A temporary copy with the same tokens takes the place of the other one.
+// acrossVocabularies scores a model with a pruned vocabulary against its teacher. A temporary copy
+// with the same tokens takes the teacher's place.
 func acrossVocabularies(ctx context.Context, h *host.Host, in Input, score func(*host.Host, Input) (Result, error)) (out Result, err error) {
-	err = withModels(ctx, h.Options, in.Teacher, in.Model, func(teacher, file *model.Checkpoint) (err error) {
-		cut, replaced := vocab.Cut{Model: teacher, Kept: vocab.Match(teacher, file)}, &in.Teacher
-		if cut.Kept != nil {
-			in.unpruned = in.Teacher
-			if in.own, err = narrowed(in.own, cut, file); err != nil {
-				return err
-			}
-		} else {
-			cut, replaced = vocab.Cut{Model: file, Kept: vocab.Match(file, teacher)}, &in.Model
+	err = withModels(ctx, h.Options, in.Teacher, in.Model, func(teacher, file *model.Checkpoint) error {
+		match, err := pairing.Compare(teacher, file)
+		if err != nil {
+			return fault.Setting("teacher", "%w", err)
 		}
-		if cut.Kept == nil {
+		if match.Kept == nil {
 			return errSameVocabulary
 		}
+		cut := vocab.Cut{Model: teacher, Kept: match.Kept}
+		in.unpruned = in.Teacher
+		if in.own, err = narrowed(in.own, cut, file); err != nil {
+			return err
+		}
 		return cut.Temporary(ctx, "pruned", func(path string) (err error) {
-			*replaced = path
+			in.Teacher = path
 			own := host.New(h.Options) // The caller's pool would keep the copy open.
 			out, err = score(own, in)
 			out.FileBytes = file.FileBytes()

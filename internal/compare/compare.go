@@ -13,6 +13,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/objective"
 )
 
@@ -45,6 +46,7 @@ type File struct {
 	*objective.PerToken
 	RoundedInputs bool                      `json:"rounded_inputs,omitempty"`
 	Vocabulary    *evaluator.VocabularyLoss `json:"vocabulary,omitempty"`
+	Tokenizer     *pairing.Report           `json:"tokenizer,omitempty"`
 	Tasks         []Accuracy                `json:"tasks,omitempty"` // Several tasks are followed by "all tasks".
 }
 
@@ -167,7 +169,7 @@ func withAll(tasks []Task) []Task {
 }
 
 func describe(s, original Scored, tasks []Task) File {
-	f := File{Name: s.Name, Path: s.Path, Bytes: s.FileBytes}
+	f := File{Name: s.Name, Path: s.Path, Bytes: s.FileBytes, Tokenizer: s.Tokenizer}
 	if s.Err != nil {
 		f.Error = fault.OneLine(s.Err)
 		return f
@@ -204,7 +206,8 @@ func change(questions task.Task, answers, reference []int) Change {
 
 func pair(a, b Scored, tasks []Task) Pair {
 	p := Pair{A: a.Name, B: b.Name, Bytes: a.FileBytes - b.FileBytes}
-	if a.Vocabulary == nil && b.Vocabulary == nil && slices.Equal(a.PerWindow.Tokens, b.PerWindow.Tokens) {
+	sameText := a.TextDigest == b.TextDigest && slices.Equal(a.PerWindow.Tokens, b.PerWindow.Tokens)
+	if a.Vocabulary == nil && b.Vocabulary == nil && sameText {
 		p.KL = new(estimate(a.PerWindow.Minus(b.PerWindow).KL, a.Windows))
 	}
 	for i, t := range tasks {

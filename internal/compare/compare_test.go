@@ -3,6 +3,7 @@ package compare
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,6 +12,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/pairing"
 )
 
 // scored returns a file that misses the first questions of two tasks, with a KL for each window.
@@ -103,4 +105,18 @@ func TestUnmeasuredValuesAreAbsent(t *testing.T) {
 	data, err := json.Marshal([]any{r.Files[0].KL, r.Files[1], r.Pairs})
 	require.NoError(t, err)
 	require.JSONEq(t, `[{"value": 1}, {"name": "b", "path": "b", "bytes": 100, "error": "overflow"}, []]`, string(data))
+}
+
+func TestDifferentTokenizerIsNamedOnThePageAndInJSON(t *testing.T) {
+	theirs := scored("theirs", 100, 0, 0.1, 0.2)
+	theirs.Tokenizer = &pairing.Report{Differences: []pairing.Difference{{Kind: pairing.KindAddBOS, Text: "it adds no BOS token"}}}
+	r := compared(scored("ours", 100, 0, 0.2, 0.3), theirs)
+	var page strings.Builder
+	require.NoError(t, r.Page().WriteHTML(&page))
+	for _, want := range []string{"theirs (different tokenizer)</td>", "theirs: it adds no BOS token.", "compares only the weights"} {
+		require.Contains(t, page.String(), want)
+	}
+	data, err := json.Marshal(r.Files[1])
+	require.NoError(t, err)
+	require.Contains(t, string(data), `"differences":[{"kind":"add-bos","text":"it adds no BOS token"}]`)
 }

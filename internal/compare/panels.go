@@ -29,6 +29,9 @@ func (r Result) panels() []report.Panel {
 func (f File) mark(e Estimate, offset, scale float64) report.Mark {
 	value := scale * (offset + e.Value)
 	m := report.Mark{Name: f.Name, Bytes: f.Bytes, Value: value, Low: value, High: value}
+	if f.Tokenizer.TokenizesDifferently() {
+		m.Name += otherTokenizer
+	}
 	if e.Interval != nil {
 		m.Low, m.High = scale*(offset+e.Low), scale*(offset+e.High)
 	}

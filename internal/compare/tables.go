@@ -13,6 +13,9 @@ import (
 // absent fills a cell whose value was not measured.
 const absent = "-"
 
+// otherTokenizer follows the name of a file that tokenizes text differently, in tables and plots.
+const otherTokenizer = " (different tokenizer)"
+
 // Page returns the tables and plots of a comparison.
 func (r Result) Page() report.Files {
 	page := report.Files{Title: "Files compared with " + r.Original.Name, Panels: r.panels()}
@@ -40,6 +43,9 @@ func (r Result) overview() report.Table {
 	for _, f := range append([]File{r.Original}, r.Files...) {
 		row := slices.Repeat([]string{absent}, len(t.Heads))
 		row[0], row[1], row[2] = f.Name, machine.SizeText(f.Bytes), f.klText()
+		if f.Tokenizer.TokenizesDifferently() {
+			row[0] += otherTokenizer
+		}
 		if f.PerToken != nil {
 			row[3] = percent(f.SameTop)
 		}
@@ -82,7 +88,7 @@ func (r Result) notes() (notes []string) {
 		add("The engine quantized the activations of GGUF files as llama.cpp does on a CPU.")
 	}
 	if slices.ContainsFunc(r.Files, func(f File) bool { return f.KL != nil && f.PerToken == nil }) {
-		add("The engine does not measure the same top token on instruction data; use plain text for that.")
+		add("The same top token is not measured on instruction data; use plain text for that.")
 	}
 	for _, a := range r.Original.Tasks {
 		if a.Task != allTasks && (a.Accuracy.Interval == nil || a.Accuracy.Low <= a.Chance) {
@@ -95,6 +101,9 @@ func (r Result) notes() (notes []string) {
 		}
 		if f.Vocabulary != nil {
 			add("%s has a pruned vocabulary, so its KL divergence is not comparable with the others: %v.", f.Name, f.Vocabulary)
+		}
+		for _, line := range f.Tokenizer.Lines() {
+			add("%s: %s.", f.Name, line)
 		}
 	}
 	return notes
@@ -141,6 +150,12 @@ func (r Result) pairTable(p Pair) report.Table {
 	}
 	for _, c := range p.Tasks {
 		t.Rows = append(t.Rows, append([]string{c.Task}, c.cells(bWins, aWins)...))
+	}
+	for _, f := range r.Files {
+		if (f.Name == p.A || f.Name == p.B) && f.Tokenizer.TokenizesDifferently() {
+			t.Notes = append(t.Notes, fmt.Sprintf("This compares only the weights. %s also has a different tokenizer "+
+				"than the original, which can cost more.", f.Name))
+		}
 	}
 	return t
 }

@@ -56,6 +56,7 @@ func (m *loaded) scoreTree(t prefixTree, a ContinuationArgs) ([]float64, error) 
 		return nil, err
 	}
 	nll := make([]float64, t.windows)
+	var picked []float32
 	for index, token := range t.tokens {
 		if !token.logits {
 			continue
@@ -64,7 +65,15 @@ func (m *loaded) scoreTree(t prefixTree, a ContinuationArgs) ([]float64, error) 
 		if err != nil {
 			return nil, err
 		}
-		top, sum := kernel.MaxSumExp(logits)
+		counted := logits
+		if a.Rows != nil {
+			picked = picked[:0]
+			for _, row := range a.Rows {
+				picked = append(picked, logits[row])
+			}
+			counted = picked
+		}
+		top, sum := kernel.MaxSumExp(counted)
 		logSum := float64(top) + math.Log(float64(sum))
 		next := int(token.position) + 1
 		for _, window := range token.sequences {

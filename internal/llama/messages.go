@@ -107,6 +107,9 @@ type ScoreArgs struct {
 	Window []int32
 	Skip   int // as for the teacher
 	Batch  int // tokens that are computed together, a divisor of [RowsAtOnce]; 0: RowsAtOnce
+	// Rows lists the tokens over which the predictions are normalized, and TaughtRows has the
+	// teacher's id of each. If they are nil, all tokens count whose ids both models have.
+	Rows, TaughtRows []int32
 }
 
 // Scored has a number for each token of a window but the first and the skipped ones, in nats.
@@ -120,7 +123,8 @@ type Scored struct {
 // ContinuationArgs name windows whose last tokens are scored, given the tokens before them.
 type ContinuationArgs struct {
 	Windows [][]int32
-	Starts  []int // index of the first scored token of each window, at least 1
+	Starts  []int   // index of the first scored token of each window, at least 1
+	Rows    []int32 // the tokens over which the predictions are normalized; nil: all
 }
 
 // WatchArgs sum over what matrices are multiplied by.

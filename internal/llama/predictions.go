@@ -105,8 +105,14 @@ func (s *Server) score(a ScoreArgs, t *taught) (out Scored, err error) {
 			}
 			part = t.parts[at]
 		}
-		return s.computer(node).compare(node, part.logits.tensor, first-part.first, a.Window[first+1:][:rows], &out)
+		own, teacher := columns{logits: node, ids: a.Rows}, columns{logits: part.logits.tensor, ids: a.TaughtRows}
+		return s.computer(node).compare(own, teacher, first-part.first, a.Window[first+1:][:rows], &out)
 	})
+	if a.Rows != nil {
+		for i, column := range out.Top {
+			out.Top[i] = a.Rows[max(0, column)] // A row of NaNs has no greatest logit.
+		}
+	}
 	return out, err
 }
 
@@ -119,12 +125,11 @@ type compared struct {
 }
 
 // compare adds the scores of logits to out. The logits stay where they are: some numbers a position
-// come back. The teacher, unless it is 0, has the same positions from row taught on. next are the
-// tokens that follow the positions.
-func (x *computer) compare(logits, teacher tensor, taught int, next []int32, out *Scored) error {
-	const rows = 32 // logits of so many positions stay in the cache of a core
-	blocks := (len(next) + rows - 1) / rows
-	nodes := 40 * blocks
+// come back. The teacher, unless it has no logits, has the same positions from row taught on. next
+// are the tokens that follow the positions.
+func (x *computer) compare(own, teacher columns, taught int, next []int32, out *Scored) error {
+	blocks := (len(next) + blockRows - 1) / blockRows
+	nodes := 50 * blocks
 	tokens, err := x.store(typeI32, int64(len(next)))
 	if err != nil {
 		return err
@@ -134,36 +139,35 @@ func (x *computer) compare(logits, teacher tensor, taught int, next []int32, out
 
 	s := newScope(nodes, nodes)
 	defer c.FreeScope(s)
-	words := logits.shape()[0]
-	if teacher != 0 { // one of the vocabularies may be padded
-		words = min(words, teacher.shape()[0])
+	words := own.logits.shape()[0]
+	if teacher.logits != 0 {
+		words = min(words, teacher.logits.shape()[0])
 	}
-	block := func(t tensor, from int, n int64) tensor {
-		stride := uintptr(4 * t.shape()[0])
-		view := c.View2(s, t, words, n, stride, uintptr(from)*stride)
-		if t.shape()[0] > words {
-			return c.Cont(s, view)
+	own.logits = alias(s, own.logits, int64(len(next)))
+	for _, side := range []*columns{&own, &teacher} {
+		if err := side.prepare(x, words); err != nil {
+			return err
 		}
-		return view
+		defer side.free()
 	}
-	logits = alias(s, logits, int64(len(next)))
 	var all []compared
 	var outputs []tensor
-	for from := 0; from < len(next); from += rows {
-		n := int64(min(rows, len(next)-from))
+	for from := 0; from < len(next); from += blockRows {
+		n := int64(min(blockRows, len(next)-from))
 		at := func(t, index tensor) tensor { // the value of each row at an index
-			return c.GetRows(s, c.Reshape3(s, t, 1, words, n), c.Reshape2(s, index, 1, n))
+			return c.GetRows(s, c.Reshape3(s, t, 1, t.shape()[0], n), c.Reshape2(s, index, 1, n))
 		}
 		most := func(t tensor) (best, top, share, p tensor) {
 			best, p = c.Argmax(s, t), c.SoftMax(s, t)
 			return best, at(t, best), at(p, best), p
 		}
-		l := block(logits, from, n)
-		b := compared{rows: int(n), target: at(l, c.View2(s, tokens.tensor, n, 1, uintptr(4*n), uintptr(4*from)))}
+		l := own.block(s, from, n)
+		targets := c.View2(s, tokens.tensor, n, 1, uintptr(4*n), uintptr(4*from))
+		b := compared{rows: int(n), target: at(own.whole(s, from, n), targets)}
 		b.best, b.top, b.share, _ = most(l)
 		outputs = append(outputs, b.target, b.best, b.top, b.share)
-		if teacher != 0 {
-			t := block(teacher, taught+from, n)
+		if teacher.logits != 0 {
+			t := teacher.block(s, taught+from, n)
 			var p tensor
 			b.teacherBest, b.teacherTop, b.teacherShare, p = most(t)
 			b.gap = c.SumRows(s, c.Mul(s, p, c.Sub(s, t, l)))

@@ -9,6 +9,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/llama"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -33,39 +34,71 @@ func (m *Model) ScoreFile(ctx context.Context, path string, windows [][]int32, p
 // once. If a file's output is not finite, its outcome has an error. After each window, it calls
 // computed with the index of the file, or with -1 for the model itself.
 func (m *Model) ScoreFiles(ctx context.Context, paths []string, windows [][]int32, computed func(file int)) ([]evaluator.Outcome, error) {
+	files := make([]File, len(paths))
+	for i, path := range paths {
+		files[i].Path = path
+	}
+	return m.CompareFiles(ctx, files, windows, nil, computed)
+}
+
+// File is a GGUF file that is compared with the model.
+type File struct {
+	Path string
+	// Match pairs its tokens with the model's, and the predictions are normalized over the paired
+	// ones. If it is nil, the rows of the two heads are paired in order.
+	Match *pairing.Match
+}
+
+// CompareFiles is like [Model.ScoreFiles] for files whose vocabularies may differ from the model's.
+// The windows are in the model's ids, and have only tokens that every file has. counted says for
+// each token of each window whether it is scored. If it is nil, all are, and the outcomes also have
+// the scores of single positions.
+func (m *Model) CompareFiles(ctx context.Context, files []File, windows [][]int32, counted [][]bool, computed func(file int)) ([]evaluator.Outcome, error) {
 	if err := m.check(windows); err != nil {
 		return nil, err
 	}
-	for _, path := range paths {
-		if err := m.checkFileAt(path); err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
+	for _, f := range files {
+		if err := m.checkFileAt(f.Path); err != nil {
+			return nil, fmt.Errorf("%s: %w", f.Path, err)
 		}
 	}
-	out := make([]evaluator.Outcome, len(paths))
+	out := make([]evaluator.Outcome, len(files))
 	longest := slices.MaxFunc(windows, func(a, b []int32) int { return len(a) - len(b) })
-	for chunk := range slices.Chunk(windows, max(1, int(m.load.Teachers/m.TeacherBytes(len(longest)+1)))) {
-		if _, err := m.Teach(ctx, chunk, nil, func(int) { computed(-1) }); err != nil {
+	atOnce := max(1, int(m.load.Teachers/m.TeacherBytes(len(longest)+1)))
+	for from := 0; from < len(windows); from += atOnce {
+		to := min(from+atOnce, len(windows))
+		part := textPart{windows: windows[from:to]}
+		if counted != nil {
+			part.counted = counted[from:to]
+		}
+		if _, err := m.Teach(ctx, part.windows, nil, func(int) { computed(-1) }); err != nil {
 			return nil, err
 		}
-		if err := m.scoreEach(ctx, paths, chunk, out, computed); err != nil {
+		if err := m.scoreEach(ctx, files, part, out, computed); err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
 }
 
+// textPart has some of the windows of [Model.CompareFiles].
+type textPart struct {
+	windows [][]int32
+	counted [][]bool
+}
+
 // scoreEach adds the scores on windows that the model was taught on to each file's outcome.
-func (m *Model) scoreEach(ctx context.Context, paths []string, windows [][]int32, out []evaluator.Outcome, computed func(file int)) error {
+func (m *Model) scoreEach(ctx context.Context, files []File, part textPart, out []evaluator.Outcome, computed func(file int)) error {
 	defer m.child.Close() // The next call starts another child, with the model.
-	for i, path := range paths {
+	for i, f := range files {
 		if out[i].Err != nil {
 			continue
 		}
-		err := m.scoreAsRun(ctx, path, windows, &out[i], func() { computed(i) })
+		err := m.scoreAsRun(ctx, f, part, &out[i], func() { computed(i) })
 		if errors.Is(err, fault.ErrNotFinite) {
 			out[i] = evaluator.Outcome{Err: err}
 		} else if err != nil {
-			return fmt.Errorf("%s: %w", path, err)
+			return fmt.Errorf("%s: %w", f.Path, err)
 		}
 	}
 	return nil
@@ -83,23 +116,41 @@ func (m *Model) checkFileAt(path string) error {
 
 // scoreAsRun loads a file in place of the model and scores it on windows that the model was taught
 // on.
-func (m *Model) scoreAsRun(ctx context.Context, path string, windows [][]int32, out *evaluator.Outcome, computed func()) error {
-	a := llama.LoadArgs{Path: path, Threads: worthHaving(m.load.Threads, m.checkpoint), AsRun: true, FreeCoresOnly: true}
+func (m *Model) scoreAsRun(ctx context.Context, f File, part textPart, out *evaluator.Outcome, computed func()) error {
+	a := llama.LoadArgs{Path: f.Path, Threads: worthHaving(m.load.Threads, m.checkpoint), AsRun: true, FreeCoresOnly: true}
 	if m.device.GPU {
 		a.Device, a.Blocks = m.device.Name, m.place.blocks
 	}
 	if err := m.child.Call(ctx, llama.MethodLoad, a, new([]llama.Weight)); err != nil {
 		return err
 	}
-	for _, w := range windows {
+	pairs := pairsOf(f.Match)
+	for i, w := range part.windows {
+		args := llama.ScoreArgs{Key: evaluator.WindowKey(w), Window: pairs.toFile(w), Rows: pairs.file, TaughtRows: pairs.original}
 		var s llama.Scored
-		if err := m.child.Call(ctx, llama.MethodScore, llama.ScoreArgs{Key: evaluator.WindowKey(w), Window: w}, &s); err != nil {
+		if err := m.child.Call(ctx, llama.MethodScore, args, &s); err != nil {
 			return err
+		}
+		if part.counted != nil {
+			s.NLL, s.KL = onlyCounted(s.NLL, part.counted[i]), onlyCounted(s.KL, part.counted[i])
 		}
 		if err := add(out, s, 1); err != nil {
 			return err
 		}
 		computed()
 	}
+	if part.counted != nil {
+		out.KL, out.SameTop = nil, nil // The child counts the top tokens of whole windows.
+	}
 	return nil
+}
+
+// onlyCounted returns the scores of the counted tokens. scores has none for a window's first token.
+func onlyCounted(scores []float64, counted []bool) (some []float64) {
+	for i, score := range scores {
+		if counted[i+1] {
+			some = append(some, score)
+		}
+	}
+	return some
 }

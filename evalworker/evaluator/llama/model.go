@@ -41,6 +41,7 @@ type Model struct {
 	pairs   bool                    // queries and keys have their rows in rotary pairs
 	held    map[string]string       // keys of what tensors hold in place of their dense weights
 	cache   llama.CacheArgs         // how it keeps keys and values
+	counted []int32                 // the tokens that [Model.Ignore] has left; nil: all
 }
 
 // Loader returns the loader of this kind of evaluator.

@@ -15,6 +15,7 @@ import (
 	"github.com/paretopress/paretopress/internal/llama"
 	"github.com/paretopress/paretopress/internal/machine"
 	"github.com/paretopress/paretopress/internal/packed"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/model"
 )
 
@@ -38,6 +39,9 @@ type fileRuntime struct {
 	device  llama.Device
 	threads int
 	onCPU   bool // the card had no room for the first model's head, so the kept predictions are here
+
+	loaded, taught *model.Checkpoint // the model in the child, and the last one that taught
+	pairs          tokenPairs        // see [evaluator.Pair]
 
 	// cleanups remove temporary files once the child has ended. Windows cannot remove them earlier,
 	// while the child has them mapped.
@@ -99,6 +103,7 @@ func (r *fileRuntime) Load(ctx context.Context, ck *model.Checkpoint) (ends []in
 	if err := checkFile(r.child.Library, ck); err != nil {
 		return nil, err
 	}
+	r.loaded, r.pairs = ck, tokenPairs{}
 	a := llama.LoadArgs{Path: ck.GGUFPath(), Threads: worthHaving(r.threads, ck), AsRun: true, FreeCoresOnly: true, Memory: math.MaxInt64}
 	if a.Path == "" || ck.ForOllama() {
 		f, remove, err := plainFile(ck, packed.F16)
@@ -120,6 +125,9 @@ func (r *fileRuntime) Load(ctx context.Context, ck *model.Checkpoint) (ends []in
 	err = r.child.Call(ctx, llama.MethodEnds, llama.None{}, &ends)
 	return ends, err
 }
+
+// Pair implements [evaluator.Pair].
+func (r *fileRuntime) Pair(match *pairing.Match) { r.pairs = pairsOf(match) }
 
 // blocksOnCard returns how many of a model's last blocks have room on the card, the head being one
 // more; -1 if all have.
@@ -186,9 +194,9 @@ func (r *fileRuntime) Answer(ctx context.Context, prompts [][]int32, room int, m
 
 // score scores a passage, beside the kept predictions if taught is set.
 func (r *fileRuntime) score(ctx context.Context, p evaluator.Passage, taught bool, batch int) (s llama.Scored, err error) {
-	a := llama.ScoreArgs{Window: p.Tokens, Skip: p.From - 1, Batch: batch}
+	a := llama.ScoreArgs{Window: p.Tokens, Skip: p.From - 1, Batch: batch, Rows: r.pairs.file}
 	if taught {
-		a.Key = evaluator.WindowKey(p.Tokens)
+		a.Key, a.TaughtRows = r.pairs.taughtKey(p.Tokens), r.pairs.original
 	}
 	if err := r.child.Call(ctx, llama.MethodScore, a, &s); err != nil {
 		return s, err
@@ -218,7 +226,7 @@ func (r *fileRuntime) NLL(ctx context.Context, p evaluator.Passage) (sum float64
 // NLLs returns what NLL returns for each passage. The prefix that neighboring passages share is
 // computed once.
 func (r *fileRuntime) NLLs(ctx context.Context, passages []evaluator.Passage) (nll []float64, err error) {
-	var a llama.ContinuationArgs
+	a := llama.ContinuationArgs{Rows: r.pairs.file}
 	for _, p := range passages {
 		a.Windows = append(a.Windows, p.Tokens)
 		a.Starts = append(a.Starts, p.From)
@@ -233,6 +241,7 @@ func (r *fileRuntime) NLLs(ctx context.Context, passages []evaluator.Passage) (n
 func notFinite(x float64) bool { return math.IsNaN(x) || math.IsInf(x, 0) }
 
 func (r *fileRuntime) Teach(ctx context.Context, p evaluator.Passage, noise bool) ([]float64, error) {
+	r.taught = r.loaded
 	a := llama.TeachArgs{Key: evaluator.WindowKey(p.Tokens), Window: p.Tokens, Skip: p.From - 1}
 	if err := r.child.Call(ctx, llama.MethodTeach, a, &llama.None{}); err != nil || !noise {
 		return nil, err
@@ -242,6 +251,13 @@ func (r *fileRuntime) Teach(ctx context.Context, p evaluator.Passage, noise bool
 }
 
 func (r *fileRuntime) KL(ctx context.Context, p evaluator.Passage) ([]float64, error) {
+	if r.pairs.match == nil && r.taught != nil {
+		match, err := pairing.Compare(r.taught, r.loaded)
+		if err != nil {
+			return nil, err
+		}
+		r.Pair(match)
+	}
 	s, err := r.score(ctx, p, true, 0)
 	return s.KL, err
 }

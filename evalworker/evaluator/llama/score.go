@@ -133,7 +133,7 @@ func (m *Model) score(ctx context.Context, windows [][]int32, starts []int, t *t
 // predictions for it, they are computed again for all, those that are due next at last, which so stay
 // the longest.
 func (m *Model) scoreWindow(ctx context.Context, windows [][]int32, t *teacher, v model.Variant) (s llama.Scored, err error) {
-	a := llama.ScoreArgs{Window: windows[0]}
+	a := llama.ScoreArgs{Window: windows[0], Rows: m.counted, TaughtRows: m.counted}
 	if t != nil {
 		a.Key = t.key + evaluator.WindowKey(a.Window)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/kernel"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -192,6 +193,7 @@ type evalReport struct {
 	RoundedInputs bool             `json:"rounded_inputs,omitempty"` // as llama.cpp does on a CPU
 
 	Vocabulary *evaluator.VocabularyLoss `json:"vocabulary,omitempty"`
+	Tokenizer  *pairing.Report           `json:"tokenizer,omitempty"`
 }
 
 // textReport is the part of the result of eval that is about the text.
@@ -205,6 +207,8 @@ type textReport struct {
 	*objective.PerToken
 	Seconds    float64 `json:"seconds,omitempty"`
 	TokensPerS float64 `json:"tokens_per_s,omitempty"`
+
+	closeness string // the KL divergence in words
 }
 
 // eval scores a model. With shorten, windows are no longer than the model's context.
@@ -227,7 +231,7 @@ func (s *session) eval(ctx context.Context, in score.Input, shorten bool) error 
 		s.Say("warning %s", res.Note)
 	}
 	r := evalReport{Task: res.Task, DenseTask: res.Dense, Flips: res.Flips, Bytes: res.Bytes, BitsPerWeight: res.Bits, PeakRSSBytes: peakRSS(), Kernel: cmp.Or(res.Evaluator, kernel.Active()), RoundedInputs: res.RoundedInputs}
-	r.Vocabulary = res.Vocabulary
+	r.Vocabulary, r.Tokenizer = res.Vocabulary, res.Tokenizer
 	if in.Config == "" && in.Delta == "" { // not what it would take in 16 bits
 		r.Bytes, r.BitsPerWeight = res.FileBytes, 0
 	}
@@ -237,7 +241,7 @@ func (s *session) eval(ctx context.Context, in score.Input, shorten bool) error 
 			r.TokensPerS = float64(res.Tokens) / res.Seconds
 		}
 		if res.KL != nil {
-			r.KL, r.PerToken = &res.KL.Value, res.PerToken
+			r.KL, r.PerToken, r.closeness = &res.KL.Value, res.PerToken, res.Closeness()
 		}
 		if res.KL != nil && res.Windows > 1 {
 			r.KLErr = &res.KL.Error
@@ -257,12 +261,8 @@ func (s *session) printEval(r evalReport, teacher string) error {
 	if r.textReport != nil {
 		s.Printf("tokens  %d\nnll     %s nats per token (perplexity %.3f)\n", r.Tokens, ui.WithError(r.NLL, r.NLLErr), r.PPL)
 		if r.KL != nil {
-			closeness := objective.Closeness(r.Vocabulary.Plus(*r.KL))
-			if closeness != objective.Closeness(*r.KL) {
-				closeness += ", counting the removed tokens"
-			}
 			stderr := cmp.Or(r.KLErr, new(0.0))
-			s.Printf("kl      %s nats per token from %s: %s\n", ui.WithError(*r.KL, *stderr), teacher, closeness)
+			s.Printf("kl      %s nats per token from %s: %s\n", ui.WithError(*r.KL, *stderr), teacher, r.closeness)
 			if r.PerToken != nil {
 				s.Printf("        %s\n", ui.PerToken(*r.PerToken))
 			}
@@ -273,6 +273,9 @@ func (s *session) printEval(r evalReport, teacher string) error {
 	}
 	if r.Vocabulary != nil {
 		s.Printf("vocab   %v\n", r.Vocabulary)
+	}
+	for _, line := range r.Tokenizer.Lines() {
+		s.Printf("vocab   %s\n", line)
 	}
 	if t := r.Task; t != nil {
 		s.Printf("task    accuracy %s on %d questions, %.3f by chance\n", t.Accuracy.Text(3), t.Questions, t.Chance)

@@ -82,7 +82,10 @@ func addCompared(run *report.Run, dir string, scored []compare.Scored, refs []st
 			}
 		}
 		if slices.Contains(refs, f.Path) {
-			m.Name = f.Name
+			m.Name, m.Closeness = f.Name, f.Closeness()
+			if f.Tokenizer.TokenizesDifferently() {
+				m.TokenizerDifferences = f.Tokenizer.Texts()
+			}
 			others = append(others, m)
 		}
 	}

@@ -47,7 +47,7 @@ func (rs *Resolver) BuildJob(ctx context.Context, r RunRequest) (jobs.Run, error
 	if err := rs.pruneModel(ctx, &job, !slices.Contains(r.given, "text")); err != nil {
 		return job, err
 	}
-	if job.Teacher, err = rs.teacherFor(ctx, job.Model, job.Teacher); err != nil {
+	if job.Teacher, err = rs.settleTeacher(ctx, job.Model, job.Teacher); err != nil {
 		return job, err
 	}
 	if err := rs.settleDevice(ctx, &job, r.Where); err != nil {

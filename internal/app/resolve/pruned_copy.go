@@ -15,6 +15,7 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/pairing"
 	"github.com/paretopress/paretopress/internal/vocab"
 )
 
@@ -91,10 +92,11 @@ func (rs *Resolver) teacherFor(ctx context.Context, model, teacher string) (stri
 	if err != nil {
 		return teacher, nil
 	}
-	cut := vocab.Cut{Model: ck, Kept: vocab.Match(ck, student), Record: vocab.RecordOf(student)}
-	if cut.Kept == nil {
+	match, err := pairing.Compare(ck, student)
+	if err != nil || match.Kept == nil {
 		return teacher, nil
 	}
+	cut := vocab.Cut{Model: ck, Kept: match.Kept, Record: vocab.RecordOf(student)}
 	return rs.storeCopy(ctx, cut, PrunedName(jobs.Run{Model: teacher}, cut))
 }
 

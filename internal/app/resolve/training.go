@@ -82,6 +82,6 @@ func (rs *Resolver) buildTraining(ctx context.Context, r Request[jobs.Training])
 		rs.Say("warning the model is quantized, but merging a fine-tuning stores its trained matrices in 16 bits; " +
 			"to keep the size, use run --size --heal on the original model")
 	}
-	job.Teacher, err = rs.teacherFor(ctx, job.Model, job.Teacher)
+	job.Teacher, err = rs.settleTeacher(ctx, job.Model, job.Teacher)
 	return job, err
 }
