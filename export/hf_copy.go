@@ -33,7 +33,7 @@ func CopyCheckpoint(dir string, ck *model.Checkpoint, progress func(done, total 
 	sharded := slices.ContainsFunc(stored.Tensors, func(t model.FileTensor) bool { return t.File != stored.Tensors[0].File })
 	arrays := make([]array, len(stored.Tensors))
 	for i, t := range stored.Tensors {
-		arrays[i] = array{name: t.Name, dtype: t.Type, shape: t.Shape, write: t.WriteData}
+		arrays[i] = array{name: t.Name, dtype: t.Type, shape: t.Shape, write: t.WriteData, tight: true}
 		if sharded { // Some loaders need all parts of a quantized module in one file.
 			arrays[i].file = t.File
 		}

@@ -20,6 +20,7 @@ type array struct {
 	shape []int
 	write func(w io.Writer) error
 	file  string // if not empty, the array goes into this file and not into the model's shards
+	tight bool   // Its entry in the header is not padded, so its size is not known beforehand.
 }
 
 // byFile groups arrays by their field file.
@@ -105,7 +106,9 @@ func safetensorsHeader(format string, arrays []array) []byte {
 	entries := make([]safetensors.Entry, len(arrays))
 	for i, a := range arrays {
 		entries[i] = a.entry()
-		room += a.room()
+		if !a.tight {
+			room += a.room()
+		}
 	}
 	return safetensors.Header(map[string]string{"format": format}, entries, room, 8)
 }

@@ -25,11 +25,18 @@ type saving struct {
 // warnOfDecoding warns before the work if pruning will not keep a source's weights quantized.
 func (s *session) warnOfDecoding(ctx context.Context, source string, in evalworker.ExportInput) {
 	ck, err := s.resolver.OpenAny(ctx, source)
-	if err != nil || ck.Quantization() == "" || in.Config != "" || in.KeepsQuantized(ck) { // The export reports errors.
+	if err != nil || in.Config != "" || in.KeepsQuantized(ck) { // The export reports errors.
+		return
+	}
+	method := ck.Quantization()
+	if ck.GGUFPath() != "" && in.IsFolder() && ck.FileBytes() < 2*ck.Config().Parameters() {
+		method = "GGUF"
+	}
+	if method == "" {
 		return
 	}
 	s.resolver.Say("warning this export dequantizes the source's weights (%s), so it may be larger than the source; "+
-		"export in the source's own format to keep them, or quantize the result with run", ck.Quantization())
+		"export in the source's own format to keep them, or quantize the result with run", method)
 }
 
 // savingOf measures what the export at a path has saved.
