@@ -325,7 +325,7 @@ func TestPinned(t *testing.T) {
 // that are still being written.
 func TestSweep(t *testing.T) {
 	folder := runtest.NewFolder(t, modeltest.Folder(t), nil)
-	old, fresh := filepath.Join(folder, jobdir.Scores, ".tmp-a"), filepath.Join(folder, jobdir.Scores, ".tmp-b")
+	old, fresh := filepath.Join(folder, jobdir.Scores, ".tmp-a-1"), filepath.Join(folder, jobdir.Scores, ".tmp-b-2")
 	runtest.WriteFile(t, old, nil)
 	runtest.WriteFile(t, fresh, nil)
 	before := time.Now().Add(-time.Hour)

@@ -41,6 +41,7 @@ func retry(op func() error) error {
 
 // Rename is [os.Rename], but waits a few seconds for files that are in use. It syncs nothing.
 func Rename(from, to string) error {
+	record(from, to)
 	return retry(func() error {
 		return do("rename", to, func() error { return os.Rename(from, to) })
 	})

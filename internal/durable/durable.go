@@ -6,6 +6,8 @@
 // [Folder] writes a whole directory of files atomically, and [Finish] does the last steps for a
 // file that takes long to write. [Lock] prevents several processes from writing the same file.
 //
+// A directory with a [Ledger] remembers which files were written into it.
+//
 // This package holds all fallbacks for file systems. It works without hard links, permissions,
 // locks and syncing of directories, and waits for files that Windows reports as in use. It needs
 // only a rename that replaces a file; [Check] tries a disk before any work is done.
@@ -19,7 +21,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"time"
 )
 
@@ -28,6 +30,12 @@ var ErrConflict = errors.New("durable: the file exists with other content")
 
 // tempPrefix starts the name of every temporary file, by which Sweep recognises it.
 const tempPrefix = ".tmp-"
+
+// temporaryName matches the names of temporary files. They end in a number, unlike most files of
+// users that begin with the same prefix.
+var temporaryName = regexp.MustCompile(`(?s)^` + regexp.QuoteMeta(tempPrefix) + `.+-(guard)?[0-9]+$`)
+
+func isTemporary(name string) bool { return temporaryName.MatchString(name) }
 
 // tempName begins the names of the temporary files for path. It is short enough for a suffix even
 // if the name of path has the greatest length that the disk allows.
@@ -162,7 +170,7 @@ func Sweep(dir string, age time.Duration) error {
 		return err
 	}
 	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), tempPrefix) {
+		if !isTemporary(e.Name()) {
 			continue
 		}
 		info, err := e.Info()

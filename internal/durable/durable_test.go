@@ -125,7 +125,8 @@ func TestFaultsLeaveNothingPartial(t *testing.T) {
 
 func TestSweep(t *testing.T) {
 	dir := t.TempDir()
-	for name, age := range map[string]time.Duration{tempPrefix + "old": time.Hour, tempPrefix + "new": 0, "kept": time.Hour} {
+	for name, age := range map[string]time.Duration{tempPrefix + "old-1": time.Hour, tempPrefix + "new-2": 0,
+		tempPrefix + "notes": time.Hour} {
 		p := filepath.Join(dir, name)
 		if err := os.WriteFile(p, nil, 0o644); err != nil {
 			t.Fatal(err)
@@ -141,7 +142,7 @@ func TestSweep(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(left) != 2 || left[0].Name() != tempPrefix+"new" || left[1].Name() != "kept" {
+	if len(left) != 2 || left[0].Name() != tempPrefix+"new-2" || left[1].Name() != tempPrefix+"notes" {
 		t.Fatalf("left %v", left)
 	}
 }

@@ -59,6 +59,7 @@ func syncDir(dir string) error {
 // renameNew renames a synced file. If path exists, the error matches fs.ErrExist; of several
 // processes that race for a path, exactly one succeeds.
 func renameNew(from, path string) error {
+	record(from, path)
 	err := do("link", path, func() error { return os.Link(from, path) })
 	switch {
 	case unsupported(err):
