@@ -73,6 +73,10 @@ race-short: ## the race detector on what shares memory and needs neither Tempora
 bugs: ## whether the tests still catch the bugs of .ci/bugs, each put back in turn (BUGS names some of the patches)
 	GO=$(GO) .ci/mutate $(BUGS)
 
+CLEANUPS ?= 30
+cleanups: ## random jobs that build on each other, and random clean-ups that must break none of them (CLEANUPS seeds)
+	PARETOPRESS_CLEANUPS=$(CLEANUPS) $(GO) test ./internal/app/cli -run TestCleanUpsBreakNoJob -timeout 60m
+
 FAULTS ?= 200
 faults: ## 200 faults on runs on several machines: kills, cuts, a bucket that fails, full disks, lost folders (15 minutes)
 	PARETOPRESS_FAULTS=$(FAULTS) $(GO) test ./cmd/paretopress -run 'TestFaults|TestHosts' -timeout 90m -v
@@ -253,4 +257,4 @@ ci-long: vet ## what CI has no time for: vet for each system, all fuzz tests, th
 	$(MAKE) fuzz FUZZTIME=3000x
 	$(MAKE) race-short RACE_WITHOUT=go.temporal.io/server
 
-.PHONY: help build static binaries wheels release check-wheel check-install test race race-short arm64 windows exfat lint lint-new fmt vet workflowcheck generate generated histories cluster cluster-faults scale fuzz bench peers llama vulkan compressors conformance golden check-gguf check-checkpoints check-converter golden-converted golden-presets check-bitsandbytes check-report examples speed speed-matmul speed-search large ci ci-long bugs faults fuzz-short vet-systems
+.PHONY: help cleanups build static binaries wheels release check-wheel check-install test race race-short arm64 windows exfat lint lint-new fmt vet workflowcheck generate generated histories cluster cluster-faults scale fuzz bench peers llama vulkan compressors conformance golden check-gguf check-checkpoints check-converter golden-converted golden-presets check-bitsandbytes check-report examples speed speed-matmul speed-search large ci ci-long bugs faults fuzz-short vet-systems

@@ -9,7 +9,6 @@ import (
 
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/app/catalog"
-	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
@@ -22,12 +21,13 @@ type Removal struct {
 	// [Options.Out] always stays.
 	Files bool
 	// Bank also removes the run's bank, the cache of compressed matrices in [Options.Data], unless
-	// another run uses it. A later job for the same model then has to compute them again.
+	// another job uses it. A later job for the same model then has to compute them again.
 	Bank bool
 }
 
 // Remove deletes a run, like the command "paretopress jobs rm". It keeps files that the run did not
-// write, and removes the run directory if nothing is left in it.
+// write, files that were edited, and files that another job in [Options.Data] needs. It logs a
+// warning for each of the last two kinds, and removes the run directory if nothing is left in it.
 //
 // While a call, a command or a workflow works on the run, the error matches [ErrUnavailable].
 // Removing an unfinished run that was started as a workflow requires [Options.Client].
@@ -52,24 +52,24 @@ func Remove(ctx context.Context, r Removal, o Options) (err error) {
 		return err
 	}
 	bank, _ := rundir.BankDir(folder) // A run that was canceled early has none.
-	copies := rs.Catalog.PrunedCopiesOf(folder)
-	if err := catalog.Run.RemoveFiles(folder, r.Files); err != nil {
-		return err
-	}
-	if err := rs.Catalog.Unregister(id); err != nil {
-		return err
-	}
-	if _, err := rs.Catalog.RemovePrunedCopies(copies); err != nil {
-		return err
-	}
-	if _, err := durable.RemoveIfEmpty(folder); err != nil || !r.Bank {
+	err = rs.Catalog.RemoveJobs([]string{folder}, r.Files, func(removed catalog.Removed) error {
+		for _, kept := range removed.Kept {
+			rs.Say("warning %v", kept)
+		}
+		return nil
+	})
+	if err != nil || !r.Bank {
 		return err
 	}
 	banks, err := rs.BankFolder("")
 	if err != nil || filepath.Dir(bank) != banks { // Unknown runs may use a bank that is elsewhere.
 		return err
 	}
-	return rs.Catalog.RemoveUnusedBank(bank)
+	kept, err := rs.Catalog.RemoveUnusedBank(bank)
+	if kept != nil {
+		rs.Say("note    %v", kept)
+	}
+	return err
 }
 
 // checkIdle returns an error if anything may be working on a run. c may be nil.

@@ -10,6 +10,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/host"
 	"github.com/paretopress/paretopress/evalworker/refine"
+	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/level"
@@ -45,7 +46,27 @@ func (w *Workbench) Restore(ctx context.Context, folder, name string, report Rep
 
 // restoreLevels is [Workbench.Restore] for the levels as the search had them.
 func (w *Workbench) restoreLevels(ctx context.Context, p *score.Point, report Reporter) error {
-	r := p.Run
+	return w.buildConfig(ctx, p.Run, filepath.Join(p.Run.Folder, filepath.FromSlash(p.Config)), nil, report)
+}
+
+// RestoreConfig builds the levels of a configuration file that the bank of the run in folder lacks,
+// from that run's model and calibration data. It leaves out levels that are not in the run's space.
+func (w *Workbench) RestoreConfig(ctx context.Context, folder, config string, report Reporter) error {
+	r, err := rundir.Open(folder)
+	if err != nil {
+		return err
+	}
+	own, err := r.Needed("", [2]int{})
+	if err != nil {
+		return err
+	}
+	foreign := func(module string, l level.Level) bool { return !slices.Contains(own[module], l.Weights()) }
+	return w.buildConfig(ctx, r, config, foreign, report)
+}
+
+// buildConfig builds the missing levels of a configuration file. skip may be nil.
+func (w *Workbench) buildConfig(ctx context.Context, r *rundir.Run, config string,
+	skip func(module string, l level.Level) bool, report Reporter) error {
 	b, err := w.host.Bank(r)
 	if err != nil || b == nil {
 		return err
@@ -55,7 +76,7 @@ func (w *Workbench) restoreLevels(ctx context.Context, p *score.Point, report Re
 		return err
 	}
 	c := s.Config()
-	levels, err := evaluator.ReadNames(filepath.Join(r.Folder, filepath.FromSlash(p.Config)), c, b)
+	levels, err := evaluator.ReadNames(config, c, b)
 	w.host.Pool.Release(s)
 	if err != nil {
 		return err
@@ -63,7 +84,7 @@ func (w *Workbench) restoreLevels(ctx context.Context, p *score.Point, report Re
 	need, blocks := map[string][]level.Level{}, map[int]bool{}
 	for _, m := range c.Matrices() {
 		l := levels[m.Name]
-		if !l.Calibrated() || b.Has(m.Name, l.Weights().String()) {
+		if !l.Calibrated() || b.Has(m.Name, l.Weights().String()) || skip != nil && skip(m.Name, l) {
 			continue
 		}
 		need[m.Name] = []level.Level{l.Weights()}

@@ -187,8 +187,9 @@ func TestJobWithExamples(t *testing.T) {
 	})
 
 	t.Run("removal leaves nothing", func(t *testing.T) {
-		require.NoError(t, taskjob.Remove(finished, true))
-		require.NoError(t, jobdir.Subnets.Remove(finished))
+		keepNone := func(string) bool { return false }
+		require.NoError(t, taskjob.Remove(finished, true, keepNone))
+		require.NoError(t, jobdir.Subnets.Remove(finished, keepNone))
 		left, err := os.ReadDir(finished)
 		require.NoError(t, err)
 		require.Empty(t, left)

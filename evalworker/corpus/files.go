@@ -22,6 +22,16 @@ type found struct {
 	size   int64
 }
 
+// Files returns the paths of the files that one part of --text names now: a file, the files below a
+// directory, or those that match a pattern. It returns none if they cannot be listed.
+func Files(part string) (paths []string) {
+	files, _ := Latest.find(part) // Reading the text reports the error.
+	for _, f := range files {
+		paths = append(paths, f.path)
+	}
+	return paths
+}
+
 // find returns the files that a part of --text names: a file, all files below a folder, or all that
 // match a pattern, in the order of their names. Hidden files and folders are left out. From
 // [AsText] on symbolic links are followed, and what several paths lead to is taken once.

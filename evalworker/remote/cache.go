@@ -91,7 +91,7 @@ func (l *Link) trim() error {
 		if total <= l.config.Limit || time.Since(c.used) < inUse {
 			break
 		}
-		if l.host.HasOpen(c.dir) {
+		if l.host.HasOpen(c.dir) || l.config.Needed != nil && l.config.Needed(c.dir) {
 			continue
 		}
 		if err := durable.RemoveAll(c.dir); err != nil {

@@ -26,6 +26,8 @@ func TestTrim(t *testing.T) {
 	header, _, err := durable.DiskUse(open.Dir())
 	require.NoError(t, err)
 	age := map[string]time.Duration{"models/old": 5 * time.Hour, "runs/older": 9 * time.Hour, "banks/open": 10 * time.Hour, "banks/new": time.Minute, "models/mid": 3 * time.Hour}
+	age["brought/needed"] = 20 * time.Hour
+	needed := func(dir string) bool { return filepath.Base(dir) == "needed" }
 	for name, ago := range age {
 		dir := filepath.Join(cache, name)
 		require.NoError(t, os.MkdirAll(dir, 0o755))
@@ -34,9 +36,10 @@ func TestTrim(t *testing.T) {
 	}
 	s, err := store.Open(context.Background(), t.TempDir(), nil)
 	require.NoError(t, err)
-	w.Connect(&Config{Store: s, Cache: cache, Limit: 300 + header})
+	w.Connect(&Config{Store: s, Cache: cache, Limit: 400 + header, Needed: needed})
 	require.NoError(t, w.trimCache())
 	require.NoError(t, w.host.Close())
+	require.DirExists(t, filepath.Join(cache, "brought", "needed"))
 	for name, want := range map[string]bool{"models/old": false, "runs/older": false, "banks/open": true, "banks/new": true, "models/mid": true} {
 		_, err := os.Stat(filepath.Join(cache, name))
 		require.Equal(t, want, err == nil, name)

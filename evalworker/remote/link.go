@@ -21,6 +21,9 @@ type Config struct {
 	// Limit bounds the cache, in bytes; 0: none. The least recently used entries go first, but none
 	// that was used within the last hour.
 	Limit int64
+	// Needed, if not nil, reports whether a job on this machine reads a directory of the cache,
+	// which then stays whatever the limit is.
+	Needed func(dir string) bool
 	// Card names the graphics card that llama.cpp computes on here; empty: none.
 	Card string
 	// Waits, if not nil, is told why a new job is held up.

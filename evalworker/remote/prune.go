@@ -16,6 +16,14 @@ type Pruning struct {
 	Before  time.Time // finished jobs and unneeded objects that are older go
 	Running []string  // ids of the jobs that run, which count as unfinished
 	Drop    []string  // ids of jobs that go, finished or not
+	Wanted  Wanted
+}
+
+// Wanted is what the jobs in a machine's own directories need of a store, which the store itself
+// may not record.
+type Wanted struct {
+	Jobs  []string // IDs of runs whose directories do not have their results yet
+	Banks []string // IDs of banks, or their beginnings
 }
 
 // Removal is what a pruning removes.
@@ -26,6 +34,9 @@ type Removal struct {
 	// Unknown are jobs that run without saying in the store what they need, such as trainings that
 	// have just begun. While there are any, only the journals of finished jobs go.
 	Unknown []string `json:"unknown,omitempty"`
+
+	// Kept has the entries of [Pruning.Wanted] that would otherwise have been removed.
+	Kept []string `json:"kept,omitempty"`
 
 	rounds [2][]string // the jobs go first, so that none is left without its objects
 }
@@ -42,6 +53,9 @@ func (v Inventory) Plan(p Pruning) Removal {
 		r.Unknown = slices.DeleteFunc(r.Unknown, func(id string) bool { return id == h.ID })
 		running := slices.Contains(p.Running, h.ID) || h.Training && len(p.Running) > 0 // which may be a part of any
 		stays := running || !slices.Contains(p.Drop, h.ID) && (!h.Done || !h.Changed.Before(p.Before))
+		if !stays && slices.Contains(p.Wanted.Jobs, h.ID) && !slices.Contains(p.Drop, h.ID) {
+			stays, r.Kept = true, append(r.Kept, h.ID)
+		}
 		if !stays {
 			r.Jobs = append(r.Jobs, h.ID)
 		}
@@ -56,6 +70,13 @@ func (v Inventory) Plan(p Pruning) Removal {
 	for _, e := range v.entries { // a bank goes whole or not at all
 		if !e.Written.Before(p.Before) {
 			needed[groupOf(e.Name)] = true
+		}
+	}
+	for _, e := range v.entries {
+		for _, id := range p.Wanted.Banks {
+			if group := groupOf(e.Name); !needed[group] && strings.HasPrefix(group, "banks/"+id) {
+				needed[group], r.Kept = true, append(r.Kept, id)
+			}
 		}
 	}
 	for _, e := range v.entries {

@@ -30,8 +30,11 @@ func TestPlan(t *testing.T) {
 		Pruning
 		want []string
 	}{
-		"too young":          {Pruning{Before: old}, nil},
-		"old enough":         {Pruning{Before: now}, []string{"runs/a", "journals/a/0", "objects/file", "banks/1/x"}},
+		"too young":   {Pruning{Before: old}, nil},
+		"old enough":  {Pruning{Before: now}, []string{"runs/a", "journals/a/0", "objects/file", "banks/1/x"}},
+		"wanted here": {Pruning{Before: now, Wanted: Wanted{Jobs: []string{"done"}}}, nil},
+		"its bank is wanted": {Pruning{Before: now, Wanted: Wanted{Banks: []string{"1"}}},
+			[]string{"runs/a", "journals/a/0", "objects/file"}},
 		"started again":      {Pruning{Before: now, Running: []string{"done"}}, nil},
 		"another job runs":   {Pruning{Before: now, Running: []string{"training"}}, []string{"runs/a", "journals/a/0"}},
 		"a job is given up":  {Pruning{Before: old, Drop: []string{"failed"}}, []string{"runs/b", "journals/b/0"}},

@@ -41,9 +41,6 @@ const (
 	trainingDone = "done"
 )
 
-// subnetsFiles are what the training of subnetworks reads of the run that found them.
-var subnetsFiles = []string{jobdir.Prepared, jobdir.Space, jobdir.Costs}
-
 // trainingPrefix returns where a training's progress is in the store, by the digest of its parcel:
 //
 //	prepared            SHA-256 of prepared.json
@@ -62,6 +59,7 @@ func (l *Link) SendTraining(ctx context.Context, in payload.ShareTrainingInput, 
 	if err != nil {
 		return out, err
 	}
+	job = job.WithCopies(in.Folder)
 	p := trainingParcel{Versions: versions()}
 	var b *bank.Bank // which may lack levels that other machines have built
 	if job.Bank != "" {
@@ -99,7 +97,7 @@ func (l *Link) SendTraining(ctx context.Context, in payload.ShareTrainingInput, 
 	}
 	if job.Subnets != "" {
 		p.Subnets = map[string]string{}
-		for _, name := range subnetsFiles {
+		for _, name := range jobs.SubnetsFiles {
 			if p.Subnets[name], err = l.config.upload(ctx, filepath.Join(job.Subnets, name)); err != nil {
 				return out, err
 			}
@@ -187,7 +185,7 @@ func (l *Link) copyTraining(ctx context.Context, p trainingParcel, folder string
 	}
 	if len(p.Subnets) > 0 {
 		job.Subnets = filepath.Join(folder, subnetsDir)
-		for _, name := range subnetsFiles {
+		for _, name := range jobs.SubnetsFiles {
 			files[subnetsDir+"/"+name] = p.Subnets[name]
 		}
 	}

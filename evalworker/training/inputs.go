@@ -42,6 +42,7 @@ func ReadInputs(ctx context.Context, pool *evaluator.Pool, folder string, b *ban
 	if err != nil {
 		return in, err
 	}
+	job = job.WithCopies(folder)
 	t := &training{folder: folder, job: job}
 	if t.slot, err = t.acquire(ctx, pool); err != nil {
 		return in, err

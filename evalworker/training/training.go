@@ -78,7 +78,7 @@ func open(ctx context.Context, p *evaluator.Pool, folder string) (*training, err
 	if err != nil {
 		return nil, err
 	}
-	return openJob(ctx, p, folder, job)
+	return openJob(ctx, p, folder, job.WithCopies(folder))
 }
 
 // openJob opens the model, bank, levels and text of a job. The caller must close it.

@@ -85,6 +85,9 @@ const (
 	Result      = "result.json"       // scores before and after; written last
 	Healed      = "healed.json"       // the held-out score, if the training heals a run's point
 	Compared    = "compared-"         // followed by N.json: that point's score after N steps
+
+	TrainingConfig = "finetune-config.txt" // copy of --config, without which the delta cannot be used
+	TrainingInputs = "finetune-inputs"     // copies of a small --text, and of the files of --subnets
 )
 
 // Names in the folder of a search for subnetworks: its job, and a folder or a file for each step.
@@ -180,6 +183,8 @@ var table = []entry{
 	{name: Result, in: Training, traits: Replaced},
 	{name: Delta, in: Training, traits: Replaced | Product},
 	{name: PEFT, in: Training, traits: Replaced | Product, files: modelFiles},
+	{name: TrainingConfig, in: Training, traits: Replaced | Product},
+	{name: TrainingInputs, in: Training, traits: Replaced, files: `text(\.[^.]*)?|(prepared|space|costs)\.json`},
 	{name: Checkpoint, in: Training, traits: Replaced},
 	{name: Healed, in: Training},
 	{name: Compared + "[0-9]*.json", in: Training},

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+func keepNone(string) bool { return false }
+
 func TestRemove(t *testing.T) {
 	folder := t.TempDir()
 	own := []string{"nas.yaml", "id", "sorted/model.safetensors", "first/left.json", "first/log/000003.json", "tune/delta.safetensors",
@@ -19,7 +21,7 @@ func TestRemove(t *testing.T) {
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
 		require.NoError(t, os.WriteFile(path, nil, 0o644))
 	}
-	require.NoError(t, Subnets.Remove(folder, Text))
+	require.NoError(t, Subnets.Remove(folder, keepNone, Text))
 	var left []string
 	require.NoError(t, fs.WalkDir(os.DirFS(folder), ".", func(name string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
@@ -39,6 +41,6 @@ func TestRemoveFollowsNoLink(t *testing.T) {
 	if err := os.Symlink(elsewhere, filepath.Join(folder, Heal)); err != nil {
 		t.Skip("this system makes no links: ", err)
 	}
-	require.NoError(t, Run.Remove(folder))
+	require.NoError(t, Run.Remove(folder, keepNone))
 	require.FileExists(t, kept)
 }

@@ -82,25 +82,25 @@ func (j *Job) CheckFree() error {
 
 // Remove removes the files of [jobdir.Examples]. Unless all is set, it keeps the quantized models
 // and the teacher's answers.
-func Remove(dir string, all bool) error {
+func Remove(dir string, all bool, keep jobdir.Keep) error {
 	j, err := Open(dir)
 	if j == nil { // Without a plan, the files with fixed names can still be removed.
 		return err
 	}
 	for _, stage := range j.Plan.stages() {
-		if err := durable.RemoveAll(j.path(inStage(stage.Name, runDir))); err != nil {
+		if err := jobdir.RemoveTree(j.path(inStage(stage.Name, runDir)), keep); err != nil {
 			return err
 		}
 	}
 	if !all {
-		return jobdir.Examples.Remove(dir, jobdir.Examples.Names(jobdir.Product)...)
+		return jobdir.Examples.Remove(dir, keep, jobdir.Examples.Names(jobdir.Product)...)
 	}
 	for _, name := range j.Plan.products() {
-		if err := jobdir.RemoveModel(j.path(name)); err != nil {
+		if err := jobdir.RemoveModel(j.path(name), keep); err != nil {
 			return err
 		}
 	}
-	return jobdir.Examples.Remove(dir)
+	return jobdir.Examples.Remove(dir, keep)
 }
 
 func inStage(stage, name string) string { return path.Join(jobdir.Stages, stage, name) }

@@ -1,10 +1,12 @@
 package taskjob
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/evaluator"
@@ -78,10 +80,24 @@ func (j *Job) gatherAnswers() error {
 	if err != nil {
 		return err
 	}
-	if err := durable.Write(j.path(jobdir.TeacherAnswers), conversations(set)); err != nil {
-		return err
+	if !j.has(jobdir.TeacherAnswers) { // The user may have corrected those of an earlier attempt.
+		if err := durable.Write(j.path(jobdir.TeacherAnswers), conversations(set)); err != nil {
+			return err
+		}
 	}
 	return set.Save(j.path(labelledFile))
+}
+
+// AnswersEdited reports whether the directory has a file of the teacher's answers that differs from
+// what its job wrote, or that the job can no longer vouch for.
+func AnswersEdited(dir string) bool {
+	j := &Job{Dir: dir}
+	data, err := os.ReadFile(j.path(jobdir.TeacherAnswers))
+	if err != nil {
+		return false
+	}
+	set, err := examples.Load(j.path(labelledFile))
+	return err != nil || !bytes.Equal(data, conversations(set))
 }
 
 // conversations returns the examples as JSON lines that [examples.Read] accepts.

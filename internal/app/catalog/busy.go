@@ -71,7 +71,7 @@ func (k Kind) create(p Location, write func() error) error {
 	if id, _ := jobs.ReadID(p.Folder); err != nil || !held || begun && id != "" && id != p.ID {
 		return err
 	}
-	if err := jobs.WriteID(p.Folder, p.ID); err != nil {
+	if err := cmp.Or(durable.StartLedger(p.Folder), jobs.WriteID(p.Folder, p.ID)); err != nil {
 		return err
 	}
 	return write()
@@ -84,6 +84,13 @@ func Claimed(folder string) error {
 		return nil
 	}
 	return errClaimed(folder)
+}
+
+// InUse reports whether a command or a library call is working in a job's directory.
+func InUse(folder string) bool {
+	release, held := hold(durable.TryLock, folder)
+	release()
+	return !held
 }
 
 // hold takes the lock of a job. held is false only if somebody else has it; release is never nil.

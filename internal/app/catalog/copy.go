@@ -45,7 +45,7 @@ func copyJob(from, to, id string, old []string) error {
 	if err != nil {
 		return err
 	}
-	return durable.Merge(staged, to, old)
+	return durable.Merge(staged, to, append(old, durable.LedgerFile))
 }
 
 // renamePaths replaces the folder from by the folder to in the paths that a job or its result
@@ -64,7 +64,7 @@ func renamePaths(file, from, to string) error {
 			text, _ := json.Marshal(folder + string(filepath.Separator)) // a string can be encoded
 			return bytes.TrimSuffix(text, []byte(`"`))
 		}
-		return os.WriteFile(file, bytes.ReplaceAll(data, quoted(from), quoted(to)), 0o644)
+		return durable.Write(file, bytes.ReplaceAll(data, quoted(from), quoted(to)))
 	}
 	var job yaml.Node
 	if err := yaml.Unmarshal(data, &job); err != nil {
@@ -83,5 +83,5 @@ func renamePaths(file, from, to string) error {
 	if data, err = yaml.Marshal(&job); err != nil {
 		return err
 	}
-	return os.WriteFile(file, data, 0o644)
+	return durable.Write(file, data)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/internal/app/catalog"
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -111,6 +112,9 @@ func (s *session) bankBuild(ctx context.Context, flags *pflag.FlagSet) error {
 		return err
 	}
 	p.Finish("prepare", prepared.Model+"; "+prepared.SpaceText)
+	if prepared.BankDir != "" {
+		defer catalog.HoldBank(prepared.BankDir)()
+	}
 	sum := payload.BankResult{}
 	for _, r := range prepared.Ranges {
 		res, err := w.BuildLevels(ctx, payload.BuildLevelsInput{Folder: folder, From: r[0], To: r[1]}, p.Reporter("bank"))

@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/paretopress/paretopress/bank"
-	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/app/catalog"
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/durable"
@@ -33,17 +32,33 @@ type bankUse struct {
 	Runs       []string  `json:"runs,omitempty"`
 	Unfinished []string  `json:"unfinished,omitempty"` // those that still need the bank
 	Imported   bool      `json:"imported,omitempty"`   // bank import has made it
+
+	needs catalog.Needs // those that are binding
 }
 
-// add notes a run that has the bank.
-func (u *bankUse) add(id, folder string, job jobs.Run) {
-	u.Model, u.Runs = job.ModelName(), append(u.Runs, id)
-	if info, err := os.Stat(folder); err == nil && info.ModTime().After(u.Used) {
+// add notes a job that uses the bank.
+func (u *bankUse) add(n catalog.Need) {
+	if slices.Contains(u.Runs, n.ID) {
+		return
+	}
+	u.Model, u.Runs = n.Model, append(u.Runs, n.ID)
+	if info, err := os.Stat(n.Folder); err == nil && info.ModTime().After(u.Used) {
 		u.Used = info.ModTime()
 	}
-	if row, err := catalog.ReadRow(id, folder); err != nil || !row.Done() {
-		u.Unfinished = append(u.Unfinished, id)
+	if !n.Done {
+		u.Unfinished = append(u.Unfinished, n.ID)
 	}
+}
+
+// whyKept returns the reason why the bank has to stay, or "" if it may be removed.
+func (u *bankUse) whyKept() string {
+	switch {
+	case len(u.needs) > 0:
+		return u.needs[0].String()
+	case catalog.BankHeld(u.Bank):
+		return catalog.ReasonBuilding
+	}
+	return ""
 }
 
 // banks returns the banks in the folder for banks, the largest first.
@@ -57,7 +72,6 @@ func (s *session) banks() ([]bankUse, error) {
 		return nil, err
 	}
 	list := []bankUse{}
-	at := map[string]int{}
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
 		b, err := bank.Open(path)
@@ -69,25 +83,18 @@ func (s *session) banks() ([]bankUse, error) {
 		if n.Bytes, n.Used, err = durable.DiskUse(path); err != nil {
 			return nil, err
 		}
-		at[path] = len(list)
 		list = append(list, n)
 	}
-	ids, folders, err := s.catalog.ListRuns()
+	needs, err := s.catalog.Needs()
 	if err != nil {
 		return nil, err
 	}
-	for i, folder := range folders {
-		used, err := rundir.BankDir(folder)
-		if err != nil || used == "" {
-			continue // a training, or a run that has not begun
-		}
-		job, err := jobs.ReadRun(folder)
-		if err != nil {
-			continue
-		}
-		for _, name := range append(job.ImportNames(), filepath.Base(used)) {
-			if n, ok := at[filepath.Join(filepath.Dir(used), name)]; ok {
-				list[n].add(ids[i], folder, job)
+	for i := range list {
+		users := needs.Of(list[i].Bank)
+		list[i].needs = users.Binding()
+		for _, n := range users {
+			if n.IsBank() {
+				list[i].add(n)
 			}
 		}
 	}
@@ -128,11 +135,12 @@ func (s *session) listBanks() error {
 }
 
 func (s *session) bankRemoveCommand() *cobra.Command {
-	var unused bool
+	var unused, force bool
 	cmd := &cobra.Command{
-		Use: "rm BANK…", Short: "Remove banks that no unfinished run needs",
-		Long: `Rm removes banks. Give the names that bank ls prints, or a unique prefix of each. A bank that an unfinished
-run needs is never removed.
+		Use: "rm BANK…", Short: "Remove banks that no job needs",
+		Long: `Rm removes banks. Give the names that bank ls prints, or a unique prefix of each. It keeps a bank that an
+unfinished job needs. It also keeps the bank of a finished training and the imported banks of a finished run,
+because those jobs cannot be exported without them.
 
 Finished runs, including --quick runs, keep their files and results. If you later export, evaluate or resume
 such a run, the levels that it needs are rebuilt, which takes as long as it did the first time. Imported
@@ -141,22 +149,29 @@ banks cannot be rebuilt, so they are removed only if you name them.`,
 			if unused == (len(args) > 0) {
 				return fault.Usage("%s takes the names of banks, or --unused", cmd.CommandPath())
 			}
+			if unused && force {
+				return fault.Usage("--force needs the names of the banks to remove; leave out --unused")
+			}
 			return nil
 		},
-		RunE: func(_ *cobra.Command, args []string) error { return s.removeBanks(args) },
+		RunE: func(_ *cobra.Command, args []string) error { return s.removeBanks(args, force) },
 	}
-	cmd.Flags().BoolVar(&unused, "unused", false, "remove all banks that no unfinished run needs, except imported ones, "+
-		"and the models with a pruned vocabulary that no run uses")
+	cmd.Flags().BoolVar(&unused, "unused", false, "remove all banks that no job needs, except imported ones, "+
+		"and the models with a pruned vocabulary that no job uses")
+	cmd.Flags().BoolVar(&force, "force", false, "remove the named banks even if a job needs them")
 	return cmd
 }
 
-// removeBanks removes the named banks, or without names all that no unfinished run needs.
-func (s *session) removeBanks(names []string) error {
+// removeBanks removes the named banks, or without names all that no job needs.
+func (s *session) removeBanks(names []string, force bool) error {
 	list, err := s.banks()
 	if err != nil {
 		return err
 	}
-	remove := slices.DeleteFunc(slices.Clone(list), func(b bankUse) bool { return len(names) > 0 || len(b.Unfinished) > 0 || b.Imported })
+	var remove []bankUse
+	if len(names) == 0 {
+		remove = s.unusedBanks(list)
+	}
 	for _, name := range names {
 		found := slices.DeleteFunc(slices.Clone(list), func(b bankUse) bool {
 			return b.Bank != strings.TrimRight(name, "/") && !strings.HasPrefix(filepath.Base(b.Bank), name)
@@ -169,14 +184,18 @@ func (s *session) removeBanks(names []string) error {
 			return fault.Usage("there is no bank %q (paretopress bank ls shows them)", name)
 		case len(found) > 1:
 			return fault.Usage("%d banks have names that begin with %q", len(found), name)
-		case len(found[0].Unfinished) > 0:
-			return fault.Usage("bank %s is needed by %s, which has not finished; to abandon that run, use: paretopress jobs rm %s", name, found[0].Unfinished[0], found[0].Unfinished[0])
+		case !force && found[0].whyKept() != "":
+			return fault.Usage("%s", s.keptBank(found[0]))
 		}
 		remove = append(remove, found[0])
 	}
 	var freed int64
 	if len(names) == 0 {
-		if freed, err = s.catalog.RemovePrunedCopies(s.catalog.PrunedCopies()); err != nil {
+		needs, err := s.catalog.Needs()
+		if err != nil {
+			return err
+		}
+		if freed, err = catalog.RemovePrunedCopies(s.catalog.PrunedCopies(), needs); err != nil {
 			return err
 		}
 	}
@@ -200,4 +219,25 @@ func (s *session) removeBanks(names []string) error {
 		s.Say("the missing levels will be rebuilt if you export, evaluate or resume %s", strings.Join(runs, ", "))
 	}
 	return nil
+}
+
+// unusedBanks returns the banks that --unused removes, and names those that have to stay.
+func (s *session) unusedBanks(list []bankUse) (unused []bankUse) {
+	for _, b := range list {
+		switch {
+		case b.Imported:
+		case b.whyKept() != "":
+			s.Say("%s", s.keptBank(b))
+		default:
+			unused = append(unused, b)
+		}
+	}
+	return unused
+}
+
+// keptBank says why a bank stays, and how to remove it anyway.
+func (s *session) keptBank(b bankUse) string {
+	name := filepath.Base(b.Bank)
+	return fmt.Sprintf("kept bank %s, because %s; to remove it anyway: paretopress bank rm %s --force%s",
+		name, b.whyKept(), jobs.ShellWord(name), s.catalog.DataFlag())
 }

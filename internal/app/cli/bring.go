@@ -102,6 +102,9 @@ func (s *session) exportBrought(in evalworker.ExportInput) error {
 	if _, err := os.Lstat(out); err == nil && !in.Force {
 		return fault.BadSetting("out", "%s exists; --force replaces it", out)
 	}
+	if err := s.checkForced(in.Force, out); err != nil {
+		return err
+	}
 	res := struct {
 		evalworker.ExportResult
 		Run   string    `json:"run"`

@@ -90,7 +90,10 @@ from the run's calibration data.`,
 			case in.Model == "":
 				return fault.Usage("nothing to export: give a run, or a model with --model")
 			}
-			return s.export(cmd.Context(), in, vocabulary)
+			in.Config, in.Bank = s.configFor(in.Config, in.Delta), s.resolver.FindBank(in.Bank)
+			return s.launcher.WithBank(cmd.Context(), in.Bank, in.Config, func() error {
+				return s.export(cmd.Context(), in, vocabulary)
+			})
 		},
 	}
 	f := cmd.Flags()
@@ -107,7 +110,8 @@ from the run's calibration data.`,
 		"--deployable, otherwise gguf)")
 	f.StringVar(&in.Out, "out", "", "`path` of the file or directory to write; if it is an existing directory or "+
 		"ends with a slash, a single-file format is written inside it (required, except with --imatrix)")
-	f.BoolVar(&in.Force, "force", false, "overwrite --out; in a directory, only the files of an earlier export are replaced")
+	f.BoolVar(&in.Force, "force", false, "overwrite --out; in a directory, only the files of an earlier export "+
+		"are replaced; what an unfinished job needs is never replaced")
 	f.StringVar(&in.Runtime, "runtime", "", "runtime that will load a --format hf checkpoint: transformers or vllm "+
 		"(default: the run's --deployable, otherwise transformers)")
 	f.BoolVar(&in.Activations, "quantize-activations", false, "have the runtime also quantize the activations of "+
@@ -206,9 +210,11 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput, vocabul
 	if in.Experts != 0 {
 		source = in.Model
 	}
-	in.Bank = s.resolver.FindBank(in.Bank)
 	if extension, ok := extensions[in.Format]; ok {
 		in.Out = fileIn(in.Out, exportName(model, what)+extension)
+	}
+	if err := s.checkForced(in.Force, in.Out, in.TensorTypes); err != nil {
+		return err
 	}
 	words := []string{"paretopress"}
 	for _, word := range s.Args {

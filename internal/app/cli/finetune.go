@@ -29,6 +29,8 @@ func (s *session) finetuneCommand() *cobra.Command {
 It writes an adapter for Hugging Face PEFT and a delta, a file that holds the changed weights. Use eval
 --delta or export --delta to merge the delta into the model.
 
+The job keeps its own copy of --config, as finetune-config.txt beside the delta.
+
 Use --resume to continue an interrupted job. You can also put the flags in a YAML file and pass it with -f.`,
 		Example: `  paretopress finetune --model model.gguf --text corpus.txt --method spiel-ag --density 0.02 --steps 200
   paretopress finetune --model model.gguf --config pruned.txt --text corpus.txt
@@ -129,6 +131,9 @@ func (s *session) finetune(ctx context.Context, r resolve.Request[jobs.Training]
 			return s.printer.PrintTraining(p, nil)
 		}
 	}
+	if err := s.restoreBank(ctx, p); err != nil {
+		return err
+	}
 	if !p.Exists {
 		plan, err := training.NewPlan(ctx, p.Job, s.resolver.Hub())
 		if err != nil {
@@ -144,6 +149,9 @@ func (s *session) finetune(ctx context.Context, r resolve.Request[jobs.Training]
 	return s.launcher.Execute(ctx, launch.Order{Kind: catalog.Training, At: p.Location, Workers: 1, Resume: r.Resume, Ports: on}, launch.Steps{
 		Write: func() error { return p.Job.Write(p.Folder) },
 		Start: func(b *launch.Backend, attributes bool, t payload.Tuning) error {
+			if err := p.Job.CopyInputs(p.Folder); err != nil {
+				return err
+			}
 			in := evalworker.FinetuneInput(p.Folder, p.ID, p.Job)
 			in.Attributes, in.Tuning = attributes, t
 			_, err := workflows.StartFinetune(ctx, b.Client, in)

@@ -48,6 +48,7 @@ func TestFinetuneContract(t *testing.T) {
 		}
 	}
 	r := call(t, env, args...)
+	config = filepath.Join(filepath.Dir(delta), "finetune-config.txt")
 	for _, want := range []string{"before", "after", "peft", "export --model builtin --config " + config, "--simulated --delta " + delta, "eval --model builtin"} {
 		if !strings.Contains(r.out, want) {
 			t.Errorf("%q is not in %s", want, r.out)

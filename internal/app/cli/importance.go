@@ -56,6 +56,9 @@ func (s *session) exportImportance(cmd *cobra.Command, args []string, out string
 		return err
 	}
 	o.Out = fileIn(out, exportName(jobs.Run{Model: model}.ModelName(), "")+"-imatrix.gguf")
+	if err := s.checkForced(o.Force, o.Out); err != nil {
+		return err
+	}
 	if o.Folder == "" {
 		if _, o.Model, err = s.resolver.FetchModel(cmd.Context(), in.Model); err != nil {
 			return err

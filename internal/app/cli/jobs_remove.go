@@ -12,7 +12,6 @@ import (
 	"github.com/paretopress/paretopress/internal/app/catalog"
 	"github.com/paretopress/paretopress/internal/app/launch"
 	"github.com/paretopress/paretopress/internal/app/ui"
-	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 )
@@ -21,84 +20,73 @@ func (s *session) jobRemoveCommand() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use: "rm RUN…", Short: "Remove jobs that are not running, but keep the models that they wrote",
+		Long: `Rm removes the files that jobs wrote, except their models. With --all, it removes the models too.
+
+It never removes a file that you have edited or added, or one that another job needs, such as a model that a
+second run compresses further. It names each file that it keeps for such a reason, with the command that removes
+it anyway. If you name both jobs, the file is no longer needed.`,
 		Args: someArgs("the IDs or directories of jobs"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			var folders []string
 			for _, name := range args {
-				if err := s.removeJob(cmd.Context(), name, all); err != nil {
+				folder, err := s.findIdleJob(cmd.Context(), name)
+				if err != nil {
 					return err
 				}
+				folders = append(folders, folder)
 			}
-			return nil
+			return s.catalog.RemoveJobs(folders, all, s.printRemoved)
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "also remove the models that the jobs wrote")
+	cmd.Flags().BoolVar(&all, "all", false, "also remove the models, deltas and teacher's answers that the jobs wrote, "+
+		"unless you have edited them or another job needs them")
 	return cmd
 }
 
-// removeJob removes what a job has written, and its folder if nothing else is in it.
-func (s *session) removeJob(ctx context.Context, name string, all bool) error {
+// findIdleJob returns the directory of a job, or an error if the job is running.
+func (s *session) findIdleJob(ctx context.Context, name string) (string, error) {
 	folder, err := s.catalog.FindJob(name, "run")
 	if err != nil && (s.launcher.Elsewhere() || s.launcher.Store != "") {
-		return fault.Usage("%s has no run directory on this machine; to remove it from a store, use paretopress store "+
+		return "", fault.Usage("%s has no run directory on this machine; to remove it from a store, use paretopress store "+
 			"prune %[1]s (the server lists a job until the namespace's retention period ends)", name)
 	}
 	if err != nil {
-		return err
-	}
-	k, err := catalog.KindAt(folder)
-	if err != nil {
-		return err
+		return "", err
 	}
 	id, err := jobs.ReadID(folder)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+		return "", err
 	}
 	if err := cmp.Or(catalog.Claimed(folder), s.launcher.UseJobServer(folder)); err != nil {
-		return err
+		return "", err
 	}
-	if b, err := s.launcher.Connect(ctx); err == nil {
-		_, running, err := b.Running(ctx, id)
-		b.Close()
-		if err != nil {
-			return err
-		}
-		if running && !catalog.Interrupted(folder) {
-			return fault.Usage("%s is still running; cancel it first: paretopress jobs cancel %s%s", id, id, s.launcher.ServerFlags())
-		}
-	} else if !errors.Is(err, launch.ErrNoServer) {
-		return err
+	b, err := s.launcher.Connect(ctx)
+	if errors.Is(err, launch.ErrNoServer) {
+		return folder, nil
 	}
-	before, _, err := durable.DiskUse(folder)
 	if err != nil {
-		return err
+		return "", err
 	}
-	copies := s.catalog.PrunedCopiesOf(folder)
-	if err := k.RemoveFiles(folder, all); err != nil {
-		return err
+	defer b.Close()
+	_, running, err := b.Running(ctx, id)
+	if err == nil && running && !catalog.Interrupted(folder) {
+		err = fault.Usage("%s is still running; cancel it first: paretopress jobs cancel %s%s", id, id,
+			s.launcher.ServerFlags())
 	}
-	if err := s.catalog.Unregister(id); err != nil {
-		return err
-	}
-	copyBytes, err := s.catalog.RemovePrunedCopies(copies)
-	if err != nil {
-		return err
-	}
-	before += copyBytes
-	after, _, err := durable.DiskUse(folder)
-	if err != nil {
-		return err
-	}
-	empty, err := durable.RemoveIfEmpty(folder)
-	if err != nil {
-		return err
+	return folder, err
+}
+
+func (s *session) printRemoved(r catalog.Removed) error {
+	for _, kept := range r.Kept {
+		s.Say("%v", kept)
 	}
 	if s.JSON {
-		return s.PrintJSON(map[string]any{"run": id, "freed": before - after, "left": after})
+		return s.PrintJSON(r)
 	}
 	rest := ""
-	if !empty {
-		rest = fmt.Sprintf("; %s of models and other files remain in %s", ui.Megabytes(after), folder)
+	if !r.Empty {
+		rest = fmt.Sprintf("; %s of models and other files remain in %s", ui.Megabytes(r.Left), r.Folder)
 	}
-	s.Printf("%s was removed, %s freed%s\n", id, ui.Megabytes(before-after), rest)
+	s.Printf("%s was removed, %s freed%s\n", r.ID, ui.Megabytes(r.Freed), rest)
 	return nil
 }

@@ -61,6 +61,9 @@ most important channels and heads. This works far better than choosing them by t
 
 // sort writes a model with sorted channels and KV heads.
 func (s *session) sort(ctx context.Context, in evalworker.SortInput) (err error) {
+	if err := s.checkForced(in.Force, in.Out); err != nil {
+		return err
+	}
 	if _, in.Model, err = s.resolver.FetchModel(ctx, in.Model); err != nil {
 		return err
 	}

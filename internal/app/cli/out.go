@@ -29,6 +29,22 @@ func fileIn(path, name string) string {
 	return path
 }
 
+// checkForced returns an error if --force would replace something that an unfinished job needs. In
+// a directory, that flag replaces only the model.
+func (s *session) checkForced(force bool, paths ...string) error {
+	if !force {
+		return nil
+	}
+	var replaced []string
+	for _, path := range paths {
+		if info, err := os.Stat(path); err == nil && info.IsDir() {
+			path = filepath.Join(path, "config.json")
+		}
+		replaced = append(replaced, path)
+	}
+	return s.catalog.CheckReplace("", replaced...)
+}
+
 // checkFigure returns an error if a flag names a figure in no known format.
 func checkFigure(flag, name string) error {
 	if _, err := report.FormatOf(name); name != "" && err != nil {

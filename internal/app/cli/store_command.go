@@ -3,7 +3,9 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -28,6 +30,9 @@ func (s *session) storeCommand() *cobra.Command {
 		Long: `Prune removes finished jobs and their files from the store, along with everything that no remaining job
 needs. It keeps whatever an unfinished job needs, whether that job is running, failed or canceled. To remove
 a failed or canceled job, give its ID.
+
+It also keeps what the jobs in this machine's data directory need: their banks, and the results of a detached
+run that its directory does not have yet.
 
 Also pass the server's --address. Training jobs and runs started by earlier versions may be running without
 having recorded in the store which files they need.`,
@@ -87,14 +92,18 @@ func (s *session) storePrune(ctx context.Context, age time.Duration, drop []stri
 	if err := s.openGivenStore(ctx); err != nil {
 		return err
 	}
+	wanted, why, err := s.wantedOfStore(drop)
+	if err != nil {
+		return err
+	}
 	var r remote.Removal
 	prune := func(ctx context.Context) (err error) {
-		if r, err = s.planPruning(ctx, remote.Pruning{Before: time.Now().Add(-age), Drop: drop}); err != nil || dry {
+		pruning := remote.Pruning{Before: time.Now().Add(-age), Drop: drop, Wanted: wanted}
+		if r, err = s.planPruning(ctx, pruning); err != nil || dry {
 			return err
 		}
 		return s.launcher.Remote.Remove(ctx, r)
 	}
-	var err error
 	verb := "would remove"
 	if dry {
 		err = prune(ctx)
@@ -107,6 +116,9 @@ func (s *session) storePrune(ctx context.Context, age time.Duration, drop []stri
 	if len(r.Unknown) > 0 {
 		s.Say("models, banks and files are kept, because the store does not record which of them these running jobs need: %s", strings.Join(r.Unknown, ", "))
 	}
+	for _, name := range r.Kept {
+		s.Say("%s", why[name])
+	}
 	if s.JSON {
 		return s.PrintJSON(r)
 	}
@@ -115,6 +127,32 @@ func (s *session) storePrune(ctx context.Context, age time.Duration, drop []stri
 	}
 	s.Printf("%s %d objects, %s\n", verb, r.Objects, ui.Megabytes(r.Bytes))
 	return nil
+}
+
+// bankNameLength is how many characters of its ID name the directory of a bank.
+const bankNameLength = 16
+
+// wantedOfStore returns what this machine's jobs need of a store, except the jobs that are to be
+// dropped, and for each entry the line that says why it was kept.
+func (s *session) wantedOfStore(drop []string) (wanted remote.Wanted, why map[string]string, err error) {
+	needs, err := s.catalog.Needs()
+	why = map[string]string{}
+	for _, n := range needs.Binding() {
+		if slices.Contains(drop, n.ID) {
+			continue
+		}
+		if why[n.ID] == "" && !n.Done {
+			wanted.Jobs = append(wanted.Jobs, n.ID)
+			why[n.ID] = fmt.Sprintf("kept %s, because %s does not have its results yet; "+
+				"to remove it anyway, give its ID to this command", n.ID, n.Folder)
+		}
+		if name := filepath.Base(n.Path); why[name] == "" && n.IsBank() && len(name) == bankNameLength {
+			wanted.Banks = append(wanted.Banks, name)
+			why[name] = fmt.Sprintf("kept bank %s, because %v; to remove it anyway, first use: paretopress jobs rm %s%s",
+				name, n, n.ID, s.catalog.DataFlag())
+		}
+	}
+	return wanted, why, err
 }
 
 // planPruning returns what a pruning removes, given the jobs that run now.

@@ -12,9 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker"
-	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/remote"
 	"github.com/paretopress/paretopress/internal/app/catalog"
 	"github.com/paretopress/paretopress/internal/durable"
@@ -66,6 +64,10 @@ func (ln *Launcher) OpenStore(ctx context.Context, folder string) error {
 		ln.Say("store   %s was empty and is now initialized; give every machine this same store", opened)
 	}
 	ln.Remote = &remote.Config{Store: opened, Cache: filepath.Join(ln.Catalog.Data, storeCacheDir, opened.ID()), Waits: func(why string) { ln.Say("%s", why) }}
+	ln.Remote.Needed = func(dir string) bool {
+		needs, err := ln.Catalog.Needs()
+		return err != nil || len(needs.Of(dir).Binding()) > 0
+	}
 	if ln.StoreCache != "" {
 		if ln.Remote.Limit, err = jobs.ParseSize(ln.StoreCache); err != nil {
 			return fault.BadSetting("store-cache", "%w", err)
@@ -111,9 +113,8 @@ func (ln *Launcher) Workbench() *evalworker.Workbench {
 // do again with the levels that other machines have put into the run's store, or else builds them
 // first: the bank may have been removed.
 func (ln *Launcher) WithLevels(ctx context.Context, folder, point string, do func() error) error {
-	lacking := func(err error) bool { return errors.Is(err, evaluator.ErrNoLevel) || errors.Is(err, bank.ErrNotFound) }
 	err := do()
-	if lacking(err) && ln.Remote == nil {
+	if lacksLevels(err) && ln.Remote == nil {
 		if e := ln.OpenStore(ctx, folder); e != nil {
 			return errors.Join(err, e)
 		}
@@ -121,7 +122,7 @@ func (ln *Launcher) WithLevels(ctx context.Context, folder, point string, do fun
 			err = do()
 		}
 	}
-	if !lacking(err) {
+	if !lacksLevels(err) {
 		return err
 	}
 	w := ln.Workbench()

@@ -151,6 +151,13 @@ func (p *publication) mlxPath(size string) string {
 // makeMLX makes the missing sizes. The run is for all wanted sizes, so that the same command
 // resumes the same run however many folders it has finished.
 func (p *publication) makeMLX(ctx context.Context, missing []string, targets map[string]int64) error {
+	var replaced []string
+	for _, size := range missing {
+		replaced = append(replaced, p.mlxPath(size))
+	}
+	if err := p.Launcher.Catalog.CheckReplace("", replaced...); err != nil {
+		return err
+	}
 	p.sayOrigin()
 	run, err := p.runSizes(ctx, p.wanted, targets)
 	if err != nil {
@@ -174,7 +181,7 @@ func (p *publication) makeMLX(ctx context.Context, missing []string, targets map
 			if made.Files, err = exportedTo(p.mlxPath(size)); err != nil {
 				return err
 			}
-			return errors.Join(p.writeRecord(made), durable.RemoveAll(filepath.Join(run, file.Path))) // which the run can write again
+			return errors.Join(p.writeRecord(made), p.removeCopy(run, file)) // which the run can write again
 		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", size, err)

@@ -132,6 +132,9 @@ func (p *publication) updateOrigin(ctx context.Context) error {
 		if f.Keys == nil || p.uploadedBefore && !p.Relabel {
 			continue
 		}
+		if err := p.checkReplaced(f.Size); err != nil {
+			return err
+		}
 		err := p.Step(f.Size, func(report payload.Reporter) error { return p.c.Relabel(f, copying(ctx, report, "relabel")) })
 		if err != nil {
 			return fmt.Errorf("%s: %w", f.Size, err)

@@ -77,6 +77,9 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 	if err := c.CheckRoom(room); err != nil {
 		return fmt.Errorf("--out: %w", err)
 	}
+	if err := p.checkReplaced(missing...); err != nil {
+		return err
+	}
 	p.sayOrigin()
 	folder, err := p.runSizes(ctx, batch, targets)
 	if err != nil {
@@ -108,11 +111,37 @@ func (p *publication) makeBatch(ctx context.Context, missing []string, targets m
 	}
 	// The collection has the files now. The run can write its copies again from the bank.
 	for _, f := range result.Files {
-		if err := durable.Remove(filepath.Join(folder, f.Path)); err != nil {
+		if err := p.removeCopy(folder, f); err != nil {
 			p.Say("warning %s", ui.OneLine(err))
 		}
 	}
 	return nil
+}
+
+// removeCopy removes a run's own copy of a published model, unless another job needs it.
+func (p *publication) removeCopy(run string, f front.File) error {
+	needs, err := p.Launcher.Catalog.Needs()
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(run, f.Path)
+	if by := needs.Without(run).Of(path); len(by) > 0 {
+		p.Say("note    %v", catalog.Kept{Path: path, Reason: by[0].String()})
+		return nil
+	}
+	return durable.RemoveAll(path)
+}
+
+// checkReplaced returns an error if an unfinished job needs the collection's present file of a
+// size.
+func (p *publication) checkReplaced(sizes ...string) error {
+	var paths []string
+	for _, f := range p.c.Files {
+		if slices.Contains(sizes, f.Size) {
+			paths = append(paths, filepath.Join(p.c.Folder, f.Parts[0].Name))
+		}
+	}
+	return p.Launcher.Catalog.CheckReplace("", paths...)
 }
 
 // inBytes returns a size as a run takes it.

@@ -42,7 +42,7 @@ func (rs *Resolver) planTask(ctx context.Context, job jobs.Subnets, at catalog.W
 		return p, err
 	}
 	if p.Exists {
-		return storedSubnets(p.Plan)
+		return rs.storedSubnets(p.Plan)
 	}
 	if err := rs.tryTask(ctx, job, in); err != nil {
 		return p, fault.AsUsage(err)

@@ -98,7 +98,10 @@ func (rs *Resolver) PlanRun(ctx context.Context, r RunRequest) (p RunPlan, err e
 	if p.Quick = r.IsQuick(); p.Resume && r.Quick == nil && !p.Relimited {
 		p.Quick = catalog.BegunQuick(p.Folder)
 	}
-	if err := checkNamed(r.named, p.Job); err != nil || r.Dry && rs.Ahead != nil {
+	if err := checkNamed(r.named, p.Job); err != nil {
+		return p, err
+	}
+	if err := rs.checkReplaced(p); err != nil || r.Dry && rs.Ahead != nil {
 		return p, err
 	}
 	if err := MissingModel(p.Job); err != nil || p.Exists {

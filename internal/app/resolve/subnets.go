@@ -50,7 +50,7 @@ func (rs *Resolver) PlanSubnets(ctx context.Context, r Request[jobs.Subnets]) (S
 		if err != nil {
 			return SubnetsPlan{}, err
 		}
-		return storedSubnets(begun)
+		return rs.storedSubnets(begun)
 	}
 	job, err := r.Checked(rs.Catalog.Home())
 	if err := cmp.Or(job.CheckKeys(r.given), err); err != nil {
@@ -69,12 +69,15 @@ func (rs *Resolver) PlanSubnets(ctx context.Context, r Request[jobs.Subnets]) (S
 }
 
 // storedSubnets returns the plan of a job that has a directory.
-func storedSubnets(stored Plan[jobs.Subnets]) (p SubnetsPlan, err error) {
+func (rs *Resolver) storedSubnets(stored Plan[jobs.Subnets]) (p SubnetsPlan, err error) {
 	p.Plan = stored
-	if p.Job.HasExamples() {
-		p.Task, err = taskjob.Open(p.Folder)
+	if !p.Job.HasExamples() {
+		return p, nil
 	}
-	return p, err
+	if p.Task, err = taskjob.Open(p.Folder); err != nil {
+		return p, err
+	}
+	return p, rs.checkReplacedByTask(stored)
 }
 
 // buildSubnets completes a job without examples, as BuildJob does for a run.

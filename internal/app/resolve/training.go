@@ -33,7 +33,9 @@ func (rs *Resolver) PlanTraining(ctx context.Context, r Request[jobs.Training]) 
 		if err != nil {
 			return p, err
 		}
-		_, changed, err := inputs.RenewedTraining(p.Folder, p.Job)
+		job := p.Job
+		job.Config = job.WithCopies(p.Folder).Config // Whatever became of the original does not matter.
+		_, changed, err := inputs.RenewedTraining(p.Folder, job)
 		if len(changed) > 0 {
 			err = jobs.ChangedSince(changed[0], catalog.Training.Name, p.Folder)
 		}
@@ -71,7 +73,10 @@ func (rs *Resolver) buildTraining(ctx context.Context, r Request[jobs.Training])
 		return job, fault.Usage("--bank needs --config")
 	}
 	job.Bank = rs.FindBank(job.Bank)
-	err = absolutePaths(pathSetting{"model", &job.Model, true}, pathSetting{"teacher", &job.Teacher, true}, pathSetting{"config", &job.Config, true}, pathSetting{"bank", &job.Bank, true}, pathSetting{"subnets", &job.Subnets, true}, pathSetting{"text", &job.Text, true})
+	isNew := !r.Resume // A training that has begun has copies of its inputs, and its bank can be rebuilt.
+	err = absolutePaths(pathSetting{"model", &job.Model, true}, pathSetting{"teacher", &job.Teacher, true},
+		pathSetting{"config", &job.Config, isNew}, pathSetting{"bank", &job.Bank, isNew},
+		pathSetting{"subnets", &job.Subnets, isNew}, pathSetting{"text", &job.Text, isNew})
 	if err != nil {
 		return job, err
 	}

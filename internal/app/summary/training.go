@@ -78,8 +78,9 @@ func (pr *Printer) PrintTraining(p resolve.TrainingPlan, b *launch.Backend) erro
 	pr.Printf("folder  %s\n", p.Folder)
 	pr.printURL(b, page)
 	model := " --model " + p.Job.Model
-	if p.Job.Config != "" {
-		model += " --config " + p.Job.Config
+	config := p.Job.WithCopies(p.Folder).Config
+	if config != "" {
+		model += " --config " + config
 	}
 	if p.Job.Bank != "" {
 		model += " --bank " + p.Job.Bank
@@ -97,7 +98,7 @@ func (pr *Printer) PrintTraining(p resolve.TrainingPlan, b *launch.Backend) erro
 		model += " --simulated"
 	}
 	format, out := "hf", "model"
-	if ggmlLevels(p.Job.Config) { // which folders do not store
+	if ggmlLevels(config) { // which folders do not store
 		format, out = "gguf", "model.gguf"
 	}
 	pr.Printf("  paretopress export%s --delta %s --format %s --out %s\n", model, r.Delta, format, filepath.Join(p.Folder, out))
