@@ -47,3 +47,29 @@ func TestIgnoredTokensChangeNoGradient(t *testing.T) {
 	require.Positive(t, slices.Max(want))
 	require.InDeltaSlice(t, want, gradient(padding), 1e-6)
 }
+
+// Every tensor with a row for each token must follow the view, such as Gemma 4's per-layer embedding.
+func TestReorderedAndPaddedViewOfEveryFamily(t *testing.T) {
+	for name, family := range modeltest.ConvertedFamilies() {
+		ck, err := model.Open(family.Folder(t))
+		require.NoError(t, err, name)
+		logProbs := func(ck *model.Checkpoint, ignored, window []int32) []float32 {
+			m, err := Load(ck, Options{Threads: 1})
+			require.NoError(t, err, name)
+			defer m.Close()
+			m.Ignore(ignored)
+			probs, err := m.LogProbs(t.Context(), window, nil)
+			require.NoError(t, err, name)
+			return probs
+		}
+		n := int32(ck.Config().Vocab)
+		rows := []int32{-1}
+		for id := range n {
+			rows = append(rows, n-1-id)
+		}
+		want := logProbs(ck, nil, []int32{1, 2, 3, 4})
+		got := logProbs(ck.WithTokens(rows), []int32{0}, []int32{n - 1, n - 2, n - 3, n - 4})
+		require.InDeltaSlice(t, want, got, 1e-5, name)
+		require.NoError(t, ck.Close())
+	}
+}

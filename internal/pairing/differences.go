@@ -41,7 +41,10 @@ func (m *Match) compareTokens(r *Report) {
 	if m.Kept != nil {
 		return
 	}
-	if ids := m.moved(); ids != nil {
+	missing, extra := m.original.unpaired(), m.file.unpaired()
+	shared, _ := m.Shared()
+	onlyShifted := slices.IsSorted(shared) && len(missing)+len(extra) > 0 // by the tokens that are named below
+	if ids := m.moved(); ids != nil && !onlyShifted {
 		id := ids[0]
 		r.add(KindOrder, "it has another order of tokens, with other ids for %s, such as %q (%d instead of %d); "+
 			"tokens are paired by their text, so a large KL divergence can mean that its embedding was not reordered too",
@@ -52,11 +55,11 @@ func (m *Match) compareTokens(r *Report) {
 		r.add(KindRenamed, "it has other names for %s, such as %q instead of %q; they are paired by their ids",
 			count(len(m.renamed)), file[id].Text, original[id].Text)
 	}
-	if ids := m.original.unpaired(); ids != nil {
-		r.add(KindMissing, "it lacks %s of the original, such as %q", count(len(ids)), original[ids[0]].Text)
+	if missing != nil {
+		r.add(KindMissing, "it lacks %s of the original, such as %q", count(len(missing)), original[missing[0]].Text)
 	}
-	if ids := m.file.unpaired(); ids != nil {
-		r.add(KindExtra, "it has %s that the original lacks, such as %q", count(len(ids)), file[ids[0]].Text)
+	if extra != nil {
+		r.add(KindExtra, "it has %s that the original lacks, such as %q", count(len(extra)), file[extra[0]].Text)
 	}
 }
 

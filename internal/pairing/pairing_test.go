@@ -13,6 +13,7 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/modeltest"
 	"github.com/paretopress/paretopress/internal/packed"
+	"github.com/paretopress/paretopress/internal/vocab"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/objective"
 )
@@ -172,4 +173,22 @@ func TestTeacherNeedsARowForEveryToken(t *testing.T) {
 	rows, err := compared(t, version{Padding: 8}, student).TeacherRows()
 	require.NoError(t, err)
 	require.Empty(t, Unpaired(rows))
+}
+
+func TestPrunedVocabulary(t *testing.T) {
+	full := open(t, version{}.Folder(t))
+	kept, err := vocab.Complete(full, func(id int) bool { return id%5 == 0 })
+	require.NoError(t, err)
+	path := filepath.Join(t.TempDir(), "pruned")
+	require.NoError(t, vocab.Cut{Model: full, Kept: kept}.Write(t.Context(), path))
+	pruned := open(t, path)
+
+	m, err := Compare(full, pruned)
+	require.NoError(t, err)
+	require.Equal(t, kept, m.Kept)
+	require.Nil(t, m.Report())
+
+	m, err = Compare(pruned, full)
+	require.NoError(t, err)
+	require.Equal(t, []string{KindExtra}, kinds(m.Report()), "shifted ids are not another order")
 }

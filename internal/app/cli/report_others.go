@@ -14,7 +14,6 @@ import (
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
-	"github.com/paretopress/paretopress/objective"
 	"github.com/paretopress/paretopress/report"
 )
 
@@ -75,14 +74,14 @@ func addCompared(run *report.Run, dir string, scored []compare.Scored, refs []st
 			continue
 		}
 		m := report.Model{Bytes: f.FileBytes, Bits: 16 * float64(f.FileBytes) / float64(run.DenseBytes), PerToken: f.PerToken}
-		m.KL, m.NLL = *f.KL, f.NLL
+		m.KL, m.NLL, m.Closeness = *f.KL, f.NLL, f.Closeness()
 		for _, own := range run.Files {
 			if sameFile(f.Path, filepath.Join(dir, own.Path)) {
 				addUnmeasured(run, own.ID, m)
 			}
 		}
 		if slices.Contains(refs, f.Path) {
-			m.Name, m.Closeness = f.Name, f.Closeness()
+			m.Name = f.Name
 			if f.Tokenizer.TokenizesDifferently() {
 				m.TokenizerDifferences = f.Tokenizer.Texts()
 			}
@@ -101,7 +100,7 @@ func addUnmeasured(run *report.Run, id string, m report.Model) {
 	if slices.ContainsFunc(run.Models, func(m report.Model) bool { return m.ID == id && !m.Searched }) {
 		return
 	}
-	m.ID, m.Answer, m.Closeness = id, true, objective.Closeness(m.KL.Value)
+	m.ID, m.Answer = id, true
 	run.Models = append(slices.DeleteFunc(run.Models, func(m report.Model) bool { return m.Searched }), m)
 }
 
