@@ -48,7 +48,8 @@ func TestIgnoredTokensChangeNoGradient(t *testing.T) {
 	require.InDeltaSlice(t, want, gradient(padding), 1e-6)
 }
 
-// Every tensor with a row for each token must follow the view, such as Gemma 4's per-layer embedding.
+// Every tensor with a row for each token must follow the view, such as Gemma 4's per-layer
+// embedding.
 func TestReorderedAndPaddedViewOfEveryFamily(t *testing.T) {
 	for name, family := range modeltest.ConvertedFamilies() {
 		ck, err := model.Open(family.Folder(t))

@@ -26,8 +26,10 @@ func (c *Checkpoint) WithTokens(rows []int32) *Checkpoint {
 	view.tensors, view.config.Vocab = maps.Clone(c.tensors), len(rows)
 	for _, unit := range []string{c.config.EmbeddingUnit(), c.config.OwnHeadUnit(), PerLayerEmbedding} {
 		if t, err := c.Tensor(unit); err == nil {
-			shape := []int{len(rows), t.Cols()}
-			view.tensors[WeightOf(unit)] = Tensor{Name: t.Name, Shape: shape, Type: t.Type, kind: notDecoded, compressed: pickedRows{t, rows}}
+			view.tensors[WeightOf(unit)] = Tensor{
+				Name: t.Name, Shape: []int{len(rows), t.Cols()}, Type: t.Type,
+				kind: notDecoded, compressed: pickedRows{t, rows},
+			}
 		}
 	}
 	return view

@@ -143,7 +143,8 @@ func (m *Original) room(prompt []int32, n int) int {
 }
 
 // Fits returns an error that matches [fault.ErrJob] unless a file can be a version of the model.
-// Their vocabularies may differ in padding, in order and in some tokens, or the file's may be pruned.
+// Their vocabularies may differ in padding, in order and in some tokens, or the file's may be
+// pruned.
 func (m *Original) Fits(file *model.Checkpoint) error {
 	_, err := pairing.Compare(m.checkpoint, file)
 	return err
@@ -255,7 +256,8 @@ func (m *Original) Compare(ctx context.Context, file *model.Checkpoint, report p
 	if err := m.compareHead(ctx, file, tokens, &r, report); err != nil {
 		return r, err
 	}
-	r.Short, r.Long, err = passages.compare(ctx, m.runtime, match, m.noise, counter(report, "tokens", passages.tokens(), "scoring the evaluation text"))
+	step = counter(report, "tokens", passages.tokens(), "scoring the evaluation text")
+	r.Short, r.Long, err = passages.compare(ctx, m.runtime, match, m.noise, step)
 	r.addLoss(m.loss)
 	r.judge(cmp.Or(m.options.MaxKL, DefaultMaxKL))
 	return r, err

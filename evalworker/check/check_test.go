@@ -365,7 +365,8 @@ func TestNotTested(t *testing.T) {
 	}
 }
 
-// TestPadding: a file passes with other padding, and fails if it has lost a token that prompts need.
+// TestPadding: a file passes with other padding, and fails if it has lost a token that prompts
+// need.
 func TestPadding(t *testing.T) {
 	padded, bare := checkpoint(t, template), checkpointOf(t, template, 257)
 	for _, pair := range [][2]*model.Checkpoint{{padded, bare}, {bare, padded}} {

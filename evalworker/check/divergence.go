@@ -141,7 +141,8 @@ func (p passages) teach(ctx context.Context, rt evaluator.Runtime, longNoise boo
 
 // compare measures the loaded model beside the kept predictions. long is nil if there is no long
 // passage.
-func (p passages) compare(ctx context.Context, rt evaluator.Runtime, match *pairing.Match, n noise, step func(tokens int)) (short, long *Divergence, err error) {
+func (p passages) compare(ctx context.Context, rt evaluator.Runtime, match *pairing.Match, n noise,
+	step func(tokens int)) (short, long *Divergence, err error) {
 	var each [][]float64
 	for _, x := range slices.Concat(p.short, p.long) {
 		kl, err := rt.KL(ctx, evaluator.Passage{Tokens: match.ToFile(x.Tokens), From: x.From})

@@ -29,7 +29,8 @@ const (
 )
 
 // draft measures the head of a model on the first prompts, which are in its own tokens.
-func (m *Original) draft(ctx context.Context, ck *model.Checkpoint, prompts [][]int32, report payload.Reporter) (drafts.Acceptance, error) {
+func (m *Original) draft(ctx context.Context, ck *model.Checkpoint, prompts [][]int32,
+	report payload.Reporter) (drafts.Acceptance, error) {
 	report(payload.Progress{Note: "drafting with the MTP head"})
 	return m.options.Drafter(ctx, ck.GGUFPath(), prompts[:min(draftPrompts, len(prompts))], draftTokens)
 }
@@ -49,7 +50,8 @@ func (m *Original) measureHead(ctx context.Context, ck *model.Checkpoint, report
 }
 
 // compareHead compares a file's head with the original's, if that was measured.
-func (m *Original) compareHead(ctx context.Context, file *model.Checkpoint, prompts [][]int32, r *Result, report payload.Reporter) error {
+func (m *Original) compareHead(ctx context.Context, file *model.Checkpoint, prompts [][]int32, r *Result,
+	report payload.Reporter) error {
 	if m.accepted == nil {
 		return nil
 	}

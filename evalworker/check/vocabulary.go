@@ -101,8 +101,8 @@ func (m *Original) teach(ctx context.Context, p passages, report payload.Reporte
 	return nil
 }
 
-// excusesSpacing reports whether a file differs from the original only beside added tokens, and only
-// one of the two is a GGUF file. That format cannot express how such tokens treat white space.
+// excusesSpacing reports whether a file differs from the original only beside added tokens, and
+// only one of the two is a GGUF file. That format cannot express how such tokens treat white space.
 func (m *Original) excusesSpacing(file format, r *pairing.Report) bool {
 	return m.format.gguf != file.gguf && r.Has(pairing.KindSpacing) && !r.TokenizesDifferently()
 }

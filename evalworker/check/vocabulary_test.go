@@ -29,7 +29,8 @@ func openPath(t *testing.T, path string) *model.Checkpoint {
 	return ck
 }
 
-// checker runs an original in the engine, and returns a function that checks the GGUF file of a version.
+// checker runs an original in the engine, and returns a function that checks the GGUF file of a
+// version.
 func checker(t *testing.T, original version) func(version) Result {
 	t.Helper()
 	text := filepath.Join(t.TempDir(), "text")

@@ -12,8 +12,8 @@ func CanTeach(teacher, m *model.Checkpoint) error {
 	return err
 }
 
-// teacherRows returns the teacher's row for each row of a student, or -1 for a row that is left out.
-// See [Key.SharedTokens] for sharedTokens.
+// teacherRows returns the teacher's row for each row of a student, or -1 for a row that is left
+// out. See [Key.SharedTokens] for sharedTokens.
 func teacherRows(teacher, student *model.Checkpoint, sharedTokens bool) ([]int32, error) {
 	match, err := pairing.Compare(teacher, student)
 	if err != nil {
@@ -25,8 +25,8 @@ func teacherRows(teacher, student *model.Checkpoint, sharedTokens bool) ([]int32
 	return match.TeacherRows()
 }
 
-// Ignore leaves some tokens out of the slot's scores, as [engine.Model.Ignore] does. The caller must
-// restore them, by passing nil, before it releases the slot.
+// Ignore leaves some tokens out of the slot's scores, as [engine.Model.Ignore] does. The caller
+// must restore them, by passing nil, before it releases the slot.
 func (s *Slot) Ignore(tokens []int32) {
 	if e, ok := s.Evaluator.(interface{ Ignore(tokens []int32) }); ok {
 		e.Ignore(tokens)

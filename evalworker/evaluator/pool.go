@@ -170,7 +170,8 @@ func (p *Pool) load(key Key, path, teacher string) (*Slot, error) {
 	if err != nil || key.Teacher == "" {
 		return s, err
 	}
-	s.teacher, err = p.slot(Key{Ref: key.Teacher, Digest: key.TeacherDigest, Numerics: key.Numerics, SharedTokens: key.SharedTokens}, teacher, 0, s.Checkpoint)
+	ofTeacher := Key{Ref: key.Teacher, Digest: key.TeacherDigest, Numerics: key.Numerics, SharedTokens: key.SharedTokens}
+	s.teacher, err = p.slot(ofTeacher, teacher, 0, s.Checkpoint)
 	if err != nil {
 		p.unload(s)
 		return nil, fault.Setting("teacher", "%w", err)

@@ -154,7 +154,8 @@ func (r *cpuRuntime) KL(ctx context.Context, p Passage) ([]float64, error) {
 		return nil, errNotTaught
 	}
 	if !r.match.SameRows() || !slices.Equal(r.ignored, r.taughtIgnored) {
-		// The kept predictions are for other rows, so the teacher predicts again in the model's order.
+		// The kept predictions are for other rows, so the teacher predicts again in the model's
+		// order.
 		teacher, err := engine.Load(r.taught.WithTokens(r.match.OriginalRows()), engine.Options{Threads: r.options.Threads})
 		if err != nil {
 			return nil, err

@@ -145,7 +145,8 @@ func TestConfigurationBesideAPaddedTeacher(t *testing.T) {
 	require.True(t, got.Tokenizer.Has(pairing.KindOrder))
 }
 
-// For a run of a model that the engine lacks, llama.cpp holds the original and gets a file's matrices.
+// For a run of a model that the engine lacks, llama.cpp holds the original and gets a file's
+// matrices.
 func TestMatricesOfAReorderedFile(t *testing.T) {
 	inEachRuntime(t, func(t *testing.T, h *host.Host, in FilesInput) {
 		if in.Evaluator != llama.Name {

@@ -19,7 +19,8 @@ const none = -1
 const leastShared = 0.9
 
 // Match pairs the tokens of a file with those of its original. The file may be in any format. A
-// Match is valid while both checkpoints are open, and the slices that it returns must not be changed.
+// Match is valid while both checkpoints are open, and the slices that it returns must not be
+// changed.
 type Match struct {
 	// Kept is nil unless the file is a copy of the original with a pruned vocabulary.
 	Kept vocab.Kept
@@ -144,7 +145,8 @@ func (m *Match) pair(original, file int32) {
 func (m *Match) pairByText() (n int) {
 	a, b := m.original, m.file
 	pair := func(original, file int32) {
-		// Converters disagree about which named tokens are unused, so only both together make padding.
+		// Converters disagree about which named tokens are unused, so only both together make
+		// padding.
 		if a.tokens[original].Type != tokenizer.TokenUnused || b.tokens[file].Type != tokenizer.TokenUnused {
 			m.pair(original, file)
 			n++

@@ -53,7 +53,8 @@ func (r *Report) Has(kinds ...string) bool {
 // TokenizesDifferently reports whether the file may turn plain text into other token ids than the
 // original does.
 func (r *Report) TokenizesDifferently() bool {
-	return r != nil && slices.ContainsFunc(r.Differences, func(d Difference) bool { return !slices.Contains(minor, d.Kind) })
+	isMajor := func(d Difference) bool { return !slices.Contains(minor, d.Kind) }
+	return r != nil && slices.ContainsFunc(r.Differences, isMajor)
 }
 
 // Closeness is like [objective.Closeness], but it never calls a file that tokenizes differently as

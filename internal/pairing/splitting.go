@@ -8,8 +8,9 @@ import (
 	"github.com/paretopress/paretopress/model/tokenizer"
 )
 
-// Different settings often split text alike: a pre-tokenizer has several names, and a checkpoint has
-// merges where its GGUF file has scores. So two tokenizers are compared by what they do to samples.
+// Different settings often split text alike: a pre-tokenizer has several names, and a checkpoint
+// has merges where its GGUF file has scores. So two tokenizers are compared by what they do to
+// samples.
 
 // samples have the kinds of text on which pre-tokenizers and normalizers disagree.
 var samples = []string{
@@ -149,7 +150,8 @@ func (t tokenizers) firstExample(texts []string) string {
 	for _, text := range texts {
 		original, file := t.original.encode([]byte(text)), t.file.encode([]byte(text))
 		translated := m.ToOriginal(file)
-		if slices.Equal(original, translated) || slices.Contains(translated, none) || slices.Contains(m.ToFile(original), none) {
+		unpaired := slices.Contains(translated, none) || slices.Contains(m.ToFile(original), none)
+		if unpaired || slices.Equal(original, translated) {
 			continue
 		}
 		if !slices.ContainsFunc(slices.Concat(original, translated), isRenamed) {
@@ -167,7 +169,8 @@ func (t tokenizers) describe(text string, original, file []int32) string {
 		at++
 	}
 	at = max(0, min(at, len(original)-1, len(file)-1))
-	return fmt.Sprintf("in %.24q, it has %q where the original has %q", text, t.file.texts(file[at:]), t.original.texts(original[at:]))
+	return fmt.Sprintf("in %.24q, it has %q where the original has %q",
+		text, t.file.texts(file[at:]), t.original.texts(original[at:]))
 }
 
 // texts returns the texts of the first few of some tokens.

@@ -53,7 +53,8 @@ type File struct {
 // The windows are in the model's ids, and have only tokens that every file has. counted says for
 // each token of each window whether it is scored. If it is nil, all are, and the outcomes also have
 // the scores of single positions.
-func (m *Model) CompareFiles(ctx context.Context, files []File, windows [][]int32, counted [][]bool, computed func(file int)) ([]evaluator.Outcome, error) {
+func (m *Model) CompareFiles(ctx context.Context, files []File, windows [][]int32, counted [][]bool,
+	computed func(file int)) ([]evaluator.Outcome, error) {
 	if err := m.check(windows); err != nil {
 		return nil, err
 	}
@@ -88,7 +89,8 @@ type textPart struct {
 }
 
 // scoreEach adds the scores on windows that the model was taught on to each file's outcome.
-func (m *Model) scoreEach(ctx context.Context, files []File, part textPart, out []evaluator.Outcome, computed func(file int)) error {
+func (m *Model) scoreEach(ctx context.Context, files []File, part textPart, out []evaluator.Outcome,
+	computed func(file int)) error {
 	defer m.child.Close() // The next call starts another child, with the model.
 	for i, f := range files {
 		if out[i].Err != nil {
@@ -126,7 +128,8 @@ func (m *Model) scoreAsRun(ctx context.Context, f File, part textPart, out *eval
 	}
 	pairs := pairsOf(f.Match)
 	for i, w := range part.windows {
-		args := llama.ScoreArgs{Key: evaluator.WindowKey(w), Window: pairs.toFile(w), Rows: pairs.file, TaughtRows: pairs.original}
+		args := llama.ScoreArgs{Key: evaluator.WindowKey(w), Window: pairs.toFile(w)}
+		args.Rows, args.TaughtRows = pairs.file, pairs.original
 		var s llama.Scored
 		if err := m.child.Call(ctx, llama.MethodScore, args, &s); err != nil {
 			return err

@@ -75,7 +75,9 @@ func (pr *Printer) printAnswers(all []check.Exchange) {
 // printClosest says which of several files is closest to the original, if their KL tells. It
 // does not tell for a file with another tokenizer.
 func (pr *Printer) printClosest(files []filecheck.CheckedFile) {
-	if files = slices.DeleteFunc(slices.Clone(files), func(f filecheck.CheckedFile) bool { return !f.Passed || f.Tokenizer.TokenizesDifferently() }); len(files) < 2 {
+	unranked := func(f filecheck.CheckedFile) bool { return !f.Passed || f.Tokenizer.TokenizesDifferently() }
+	files = slices.DeleteFunc(slices.Clone(files), unranked)
+	if len(files) < 2 {
 		return
 	}
 	slices.SortStableFunc(files, func(a, b filecheck.CheckedFile) int { return cmp.Compare(a.Short.KL.Value, b.Short.KL.Value) })
