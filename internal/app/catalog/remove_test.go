@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/paretopress/paretopress/internal/app/ui"
+	"github.com/paretopress/paretopress/internal/command"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -68,7 +69,7 @@ func TestEveryInputIsKept(t *testing.T) {
 		"run import": func(p string) storedJob {
 			return jobs.Run{Bank: filepath.Dir(p), Imports: []string{name + "@1"}}
 		},
-		"run command":      func(p string) storedJob { return jobs.Run{FitnessCommand: "score " + p + " {file}"} },
+		"run command":      func(p string) storedJob { return jobs.Run{FitnessCommand: command.Join([]string{p})} },
 		"training model":   func(p string) storedJob { return jobs.Training{Model: p} },
 		"training teacher": func(p string) storedJob { return jobs.Training{Teacher: p} },
 		"training text":    func(p string) storedJob { return jobs.Training{Text: p} },
@@ -80,7 +81,7 @@ func TestEveryInputIsKept(t *testing.T) {
 		"nas task":         func(p string) storedJob { return jobs.Subnets{Task: p} },
 		"nas examples":     func(p string) storedJob { return jobs.Subnets{Examples: p} },
 		"nas test":         func(p string) storedJob { return jobs.Subnets{Test: p} },
-		"nas command":      func(p string) storedJob { return jobs.Subnets{SpeedCommand: p} },
+		"nas command":      func(p string) storedJob { return jobs.Subnets{SpeedCommand: command.Join([]string{p})} },
 	} {
 		cat := &Catalog{Data: t.TempDir()}
 		writer := addJob(t, cat, "writer", jobs.Subnets{}, name, "sorted/config.json")
