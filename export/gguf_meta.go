@@ -120,6 +120,9 @@ func (f *file) convertKeys(ck *model.Checkpoint, name string) error {
 	if err != nil {
 		return err
 	}
+	if err := checkTokenizer(ck); err != nil {
+		return err
+	}
 	if err := v.CheckGGUF(); err != nil {
 		return fmt.Errorf("export: this tokenizer can be exported in a Hugging Face checkpoint, but not in a GGUF file: %w", err)
 	}
@@ -131,6 +134,9 @@ func (f *file) convertKeys(ck *model.Checkpoint, name string) error {
 	}
 	g.WriteGGUF(&f.meta)
 	f.warnings = sentences(ck.Warnings())
+	for _, note := range ck.GGUFTokenizerNotes() {
+		f.warnings = append(f.warnings, note+".")
+	}
 	for _, id := range g.WriteEnds(&f.meta, v) {
 		f.warnings = append(f.warnings, fmt.Sprintf("llama.cpp may keep generating after the end token %s (%d), since its three keys for end "+
 			"tokens are taken: put the tokens that matter first in eos_token_id of %s, and export again.", v.Tokens[id].Text, id, model.GenerationFile))

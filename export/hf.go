@@ -219,6 +219,9 @@ func newHFExport(ck *model.Checkpoint, cand model.Variant, o HFOptions) (*hfExpo
 			return nil, fmt.Errorf("%q cannot be the name of an additional file", name)
 		}
 	}
+	if err := checkTokenizer(ck); err != nil {
+		return nil, err
+	}
 	e := &hfExport{ck: ck, config: ck.Config(), options: o}
 	if e.options.Dtype == "" {
 		e.options.Dtype = sourceDtype(ck)

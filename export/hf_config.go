@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/ordered"
+	"github.com/paretopress/paretopress/model/tokenizer"
 )
 
 // companions are the files of a folder that are copied unchanged, as patterns of package path.
@@ -41,7 +42,12 @@ func (e *hfExport) files() (files map[string][]byte, err error) {
 
 // copyCompanions reads the companions of the source.
 func (e *hfExport) copyCompanions(files map[string][]byte) error {
-	for _, pattern := range companions {
+	patterns := companions
+	if len(e.ck.Glob("tokenizer.json")) == 0 {
+		// vLLM formats chats by this file, and prefers it to a tokenizer.json and its template.
+		patterns = append(slices.Clone(patterns), tokenizer.TekkenFile)
+	}
+	for _, pattern := range patterns {
 		for _, name := range e.ck.Glob(pattern) {
 			data, err := e.ck.ReadFile(name)
 			if err != nil {
@@ -50,7 +56,9 @@ func (e *hfExport) copyCompanions(files map[string][]byte) error {
 			files[name] = data
 		}
 	}
-	return nil
+	corrections, err := e.ck.TokenizerCorrections()
+	maps.Copy(files, corrections)
+	return err
 }
 
 // setDtype names the type of the weights in a config.json.

@@ -87,6 +87,9 @@ func newMLXExport(ck *model.Checkpoint, o MLXOptions) (mlxExport, error) {
 	case o.Dtype != "":
 		folder.BF16 = o.Dtype == "BF16"
 	}
+	if err := checkTokenizer(ck); err != nil {
+		return mlxExport{}, err
+	}
 	dtype := packed.AffineLayout{BF16: folder.BF16}.Type()
 	e := &hfExport{
 		ck: ck, config: ck.Config(), options: HFOptions{Dtype: dtype, ShardBytes: cmp.Or(o.ShardBytes, defaultShard), Progress: o.Progress},

@@ -53,6 +53,7 @@ type Checkpoint struct {
 
 	tokenizer  func() (*tokenizer.Tokenizer, error)
 	vocabulary func() (*tokenizer.Vocabulary, error)
+	findings   tokenizerFindings
 	digest     func() (string, error)
 	close      func() error
 	closed     *atomic.Bool // shared with all views
@@ -81,8 +82,8 @@ func (s source) read(name string) ([]byte, error) {
 	return data, errors.Join(err, f.release())
 }
 
-// Open opens a model: [Builtin], a Hugging Face folder (config.json, tokenizer.json or
-// tokenizer.model, and safetensors), or a GGUF file; of a model in several, any one. It checks that
+// Open opens a model: [Builtin], a Hugging Face folder (config.json, the files of a
+// [tokenizer.Folder], and safetensors), or a GGUF file; of a model in several, any one. It checks that
 // every tensor that the configuration requires exists and has the right shape. Whether weights are
 // finite is checked by [engine.Load] and [Checkpoint.Check]. Errors name the file and the tensor;
 // if the content of a file is the cause, they say what to do next and match [ErrMalformed] or
@@ -190,6 +191,9 @@ func lazy[T any](c *Checkpoint, read func() (*T, error)) func() (*T, error) {
 			return nil, err
 		}
 		t, err := read()
+		if errors.Is(err, tokenizer.ErrDamaged) {
+			err = advised{err}
+		}
 		if c.folder != nil {
 			err = adviseMalformed(err, "copy intact tokenizer files from the original model into the directory")
 			err = adviseFolder(err, c.ref)
@@ -245,7 +249,7 @@ func (c *Checkpoint) Tokenizer() (*tokenizer.Tokenizer, error) { return c.tokeni
 // Vocabulary returns the tokenizer of the model in neutral form, read on first use. For a Hugging
 // Face folder it equals what llama.cpp's converter (convert_hf_to_gguf.py) writes into GGUF: types
 // of added tokens, unused tokens [PAD0], … up to the number of rows of the embedding, and whether
-// to add BOS and EOS according to tokenizer_config.json or else the post-processor. It differs if
+// to add BOS and EOS according to the post-processor or else tokenizer_config.json. It differs if
 // the converter's file would encode text differently from the folder: scores of a tokenizer.json
 // without tokenizer.model come from its merges. For tokenizers that GGUF cannot express see
 // [tokenizer.Vocabulary.CheckGGUF].

@@ -16,8 +16,8 @@ import (
 // For a folder it is the digest of the lines "digest name", sorted by name, of config.json,
 // tokenizer.json and the weight files with their index, as printed by sha256sum config.json
 // model.safetensors tokenizer.json | sha256sum. Instead of tokenizer.json there may be
-// tokenizer.model, with added_tokens.json and tokenizer_config.json if they exist. The digest of
-// each file is computed once in a process, unless it is known from the file's download.
+// other files: see [tokenizer.FolderFiles]. The digest of each file is computed once in a process,
+// unless it is known from the file's download.
 func (c *Checkpoint) Digest() (string, error) { return c.digest() }
 
 func (c *Checkpoint) sum() (string, error) {

@@ -80,6 +80,7 @@ func (c *Checkpoint) readFolder() (_ *Checkpoint, err error) {
 		return nil, err
 	}
 	c.prepare(tok)
+	c.findings = c.examine(tok)
 	return c, nil
 }
 
@@ -154,30 +155,4 @@ func (f *file) text() ([]byte, error) {
 		return nil, fmt.Errorf("model: %s: %w", f.name, fault.Malformed("%v", err))
 	}
 	return text, nil
-}
-
-// takeTokenizer opens the files that determine the encoding of text. There may be none.
-func takeTokenizer(take source) (map[string][]byte, error) {
-	files := map[string][]byte{}
-	for _, names := range tokenizer.FolderFiles {
-		for i, name := range names {
-			f, err := take(name)
-			if errors.Is(err, fs.ErrNotExist) {
-				if i == 0 {
-					break
-				}
-				continue
-			}
-			if err != nil {
-				return nil, fmt.Errorf("model: %w", err)
-			}
-			if files[name], err = f.text(); err != nil {
-				return nil, err
-			}
-		}
-		if len(files) > 0 {
-			break
-		}
-	}
-	return files, nil
 }

@@ -10,7 +10,8 @@ import (
 const mergeFirst = "merge the two first (merge_and_unload of peft, then save_pretrained) and give the directory of the result"
 
 // Warnings returns what the files of a folder hold and the checkpoint leaves out although it may
-// matter, such as an adapter. Each is one line without a path, and names the way on.
+// matter, such as an adapter, and where the tokenizer's files contradict each other. Each is one
+// line without a path, and names the way on.
 func (c *Checkpoint) Warnings() (lines []string) {
 	const unless = "unless the weights have it merged already, " + mergeFirst
 	// transformers applies an adapter in the folder itself; our own exports have one below it.
@@ -30,7 +31,7 @@ func (c *Checkpoint) Warnings() (lines []string) {
 	if c.Rotated() {
 		lines = append(lines, "its matrices are stored rotated: it runs in llama.cpp "+RotationSince+" and later only")
 	}
-	return append(lines, c.lost...)
+	return slices.Concat(lines, c.tokenizerWarnings(), c.lost)
 }
 
 // Omissions returns those of the [Checkpoint.Warnings] that are about parts and settings which the

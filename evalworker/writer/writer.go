@@ -8,10 +8,8 @@ import (
 	"maps"
 	"math"
 	"path/filepath"
-	"slices"
 	"strings"
 
-	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/durable"
@@ -524,29 +522,4 @@ func (x *Subject) readBack(ctx context.Context, path string, want float64, made 
 			check.Exported, want, check.Relative, check.Tolerance))
 	}
 	return check, nil
-}
-
-// tokenSample is a text to compare tokenizers on, in addition to the builtin text.
-const tokenSample = " it's 1234567 WORDS\n\n\tnaïve Å ﬁ 😀 数据模型 <|im_start|>user</s> e\u0301 \x00\r\n  "
-
-// sameTokens returns an error if the tokenizers of two models differ.
-func sameTokens(source, written *model.Checkpoint) error {
-	text, err := corpus.Read("", "")
-	if err != nil {
-		return err
-	}
-	a, err := source.Tokenizer()
-	if err != nil {
-		return err
-	}
-	b, err := written.Tokenizer()
-	if err != nil {
-		return fmt.Errorf("writer: the tokenizer that was written cannot be read back: %w", err)
-	}
-	for _, sample := range [][]byte{[]byte(tokenSample), text.Data[:min(len(text.Data), 1<<16)]} {
-		if !slices.Equal(a.Encode(sample), b.Encode(sample)) {
-			return fault.Job("writer: the export was removed, because its tokenizer gives different tokens from the model's when read back")
-		}
-	}
-	return nil
 }

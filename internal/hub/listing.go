@@ -27,7 +27,7 @@ const (
 // extraFiles are the optional files of a model.
 var extraFiles = []string{
 	"added_tokens.json", "chat_template.jinja", "chat_template.json", "generation_config.json", "special_tokens_map.json", "tokenizer.json", "tokenizer.model", "tokenizer_config.json",
-	"hf_quant_config.json", "quant_config.json", "quantization_config.json", "quantize_config.json",
+	"hf_quant_config.json", "quant_config.json", "quantization_config.json", "quantize_config.json", "processor_config.json",
 }
 
 // LicenseFiles are the names, as patterns of package path, of the files that licences ask to be
@@ -51,7 +51,7 @@ func matches(name string, patterns ...string) bool {
 }
 
 // slowFiles are the tokenizer of a model without tokenizer.json.
-var slowFiles = []string{"vocab.json", "merges.txt"}
+var slowFiles = []string{"vocab.json", "merges.txt", "tekken.json"}
 
 // wanted reports whether a model needs a file, weights aside.
 func (l listing) wanted(name string) bool {

@@ -139,7 +139,7 @@ const (
 	byDigest   = `[0-9a-f]{12,64}(-[a-z]+)?\.(json|part|answers|txt|bin|safetensors)`
 	bankFiles  = `.+\.safetensors|[0-9]{6}|manifest\.json|\.lock`
 	modelFiles = `README\.md|(adapter_|generation_)?config\.json|(adapter_)?model.*\.safetensors(\.index\.json)?|tokenizer.*|` +
-		`(added_tokens|special_tokens_map|vocab)\.json|merges\.txt|chat_template\.(jinja|json)|\.paretopress\.json`
+		`(added_tokens|special_tokens_map|tekken|vocab)\.json|merges\.txt|chat_template\.(jinja|json)|\.paretopress\.json`
 )
 
 // table is in the order of removal. The files that make a folder a job's come last, so that a

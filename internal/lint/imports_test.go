@@ -44,7 +44,7 @@ var arrows = map[string][]string{
 	"internal/taskjob":                 {"evalworker/evaluator", "export", "internal/answers", "internal/chat", "internal/examples", "internal/fault", "internal/jobdir", "internal/jobs", "internal/outfile", "internal/shrink", "internal/taskfront", "internal/taskmodel", "internal/taskquant", "model", "workflows/payload"},
 	"internal/jobs":                    {"internal/command", "internal/device", "search", "nas", "sparseft", "objective", "internal/durable", "internal/fault", "internal/plaintext", "internal/jobdir", "internal/vocab"},
 	"evalworker/evaluator":             {"internal/pairing", "bank", "engine", "internal/fault", "internal/hub", "internal/machine", "internal/packed", "level", "model", "nas", "workflows/payload"},
-	"evalworker/writer":                {"model/gguf", "bank", "evalworker/corpus", "evalworker/evaluator", "evalworker/training", "export", "internal/durable", "internal/fault", "internal/packed", "level", "model", "sparseft", "workflows/payload"},
+	"evalworker/writer":                {"model/tokenizer", "model/gguf", "bank", "evalworker/corpus", "evalworker/evaluator", "evalworker/training", "export", "internal/durable", "internal/fault", "internal/packed", "level", "model", "sparseft", "workflows/payload"},
 	"evalworker/builder":               {"internal/kernel", "bank", "evalworker/evaluator", "internal/fault", "internal/machine", "internal/obs", "internal/packed", "level", "model", "workflows/payload", "internal/jobs"},
 	"evalworker/speed":                 {"internal/command", "internal/device", "evalworker/corpus", "evalworker/evaluator", "export", "internal/durable", "internal/fault", "internal/kernel", "level", "model", "objective", "search", "workflows/payload"},
 	"evalworker/evaluator/llama":       {"internal/pairing", "internal/device", "level", "model/gguf", "evalworker/evaluator", "export", "internal/fault", "internal/float16", "internal/llama", "internal/packed", "model"},
@@ -67,9 +67,10 @@ var arrows = map[string][]string{
 	"sparseft":                         {"internal/safetensors"},
 	"engine":                           {"model", "internal/kernel", "internal/exact", "internal/fault", "objective", "internal/float16", "internal/machine", "internal/workpool"},
 	"model":                            {"internal/blobsum", "internal/float16", "internal/machine", "model/gguf", "model/tokenizer", "internal/ordered", "internal/exact", "internal/fault", "internal/builtin", "internal/safetensors", "internal/packed", "internal/plaintext", "internal/purpose", "internal/workpool"},
-	"model/tokenizer":                  {"model/gguf", "internal/fault"},
+	"model/tokenizer":                  {"model/gguf", "internal/fault", "internal/ordered"},
 	"model/imatrix":                    {"model/gguf", "internal/fault", "internal/packed"},
 	"model/gguf":                       {"internal/fault", "internal/safetensors", "internal/packed"},
+	"internal/tokenfuzz":               {},
 	"internal/modeltest":               {"model/gguf", "internal/safetensors"},
 	"internal/llama":                   {"internal/kernel"},
 	"internal/choices":                 {"evalworker/evaluator", "evalworker/task", "model"},
@@ -146,6 +147,7 @@ func mayUseSystem(dir, imp string) bool {
 
 // tests lists the packages that the tests of a package may import in addition.
 var tests = map[string][]string{
+	"internal/tokenfuzz":         {"export", "internal/llama/llamatest", "internal/modeltest", "model", "model/tokenizer"},
 	"internal/vocab":             {"internal/modeltest"},
 	"cmd/paretopress":            {"internal/store/storetest", "internal/durable", "internal/modeltest"},
 	"internal/store":             {"internal/store/cloud", "internal/store/storetest"},

@@ -1,9 +1,9 @@
 package tokenizer
 
 import (
+	"cmp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/paretopress/paretopress/internal/fault"
 )
@@ -23,14 +23,109 @@ func addedVocabularyToken(text string, special bool) Token {
 	return Token{Text: strings.ReplaceAll(text, spmSpace, " "), Type: TokenUserDefined, Score: addedScore}
 }
 
+// vocabulary returns the tokenizer in neutral form.
+func (c *combined) vocabulary() (*Vocabulary, error) {
+	v, err := c.tokens()
+	if err != nil {
+		return nil, err
+	}
+	c.setSpecialTokens(v)
+	v.ChatTemplate, v.ChatTemplates = c.templates.ChatTemplate, c.templates.ChatTemplates
+	v.unusable = c.unusable
+	return v, v.complete(c.Rows)
+}
+
+// tokens returns the tokens and their merges.
+func (c *combined) tokens() (*Vocabulary, error) {
+	j, s := c.json, c.spec
+	if !s.chars {
+		v := j.bytesVocabulary(s, familyPre[c.Arch])
+		v.beyond = c.inSource(v.beyond)
+		return v, nil
+	}
+	if c.source != piecesFile && strings.HasPrefix(c.Arch, "gemma4") {
+		return j.gemma4Vocabulary(s), nil
+	}
+	pieces, err := c.agreeingPieces()
+	if err != nil {
+		return nil, err
+	}
+	var v *Vocabulary
+	if pieces == nil {
+		v = j.charsVocabulary(s)
+	} else {
+		v = pieces.vocabulary()
+	}
+	v.AddSpacePrefix, err = s.spacePrefix()
+	v.beyond = c.inSource(cmp.Or(v.beyond, err))
+	j.addTokens(v)
+	v.phi3 = j.isPhi3()
+	return v, nil
+}
+
+// agreeingPieces returns the content of tokenizer.model, which has the true scores. It returns nil
+// if the file is missing or holds another tokenizer.
+func (c *combined) agreeingPieces() (*spmModel, error) {
+	if c.pieces != nil {
+		return c.pieces, nil
+	}
+	data, err := c.read(piecesFile)
+	if err != nil {
+		return nil, err
+	}
+	if m, err := parseSentencePiece(data); err == nil && m.agrees(c.spec) {
+		return m, nil
+	}
+	return nil, nil
+}
+
+// warnOfOtherPieces reports a tokenizer.model whose pieces are not the tokens of tokenizer.json.
+func (c *combined) warnOfOtherPieces() {
+	data, _ := c.read(piecesFile) // The file is optional, and may be in tiktoken's format.
+	if m, err := parseSentencePiece(data); err == nil && c.source == jsonFile && !m.agrees(c.spec) {
+		c.warn("%s and %s have different vocabularies; %[1]s is used, as in transformers: remove the file "+
+			"that does not belong to the model", jsonFile, piecesFile)
+	}
+}
+
+// agrees reports whether the pieces equal the tokens of a tokenizer.json, except for added ones.
+func (m *spmModel) agrees(s *tokenizerSpec) bool {
+	added := map[int32]bool{}
+	for _, a := range s.added {
+		added[a.id] = true
+	}
+	for id := range max(len(m.pieces), len(s.tokens)) {
+		switch {
+		case added[int32(id)]:
+		case id >= len(m.pieces) || id >= len(s.tokens) || s.tokens[id] != m.pieces[id].Text:
+			return false
+		}
+	}
+	return true
+}
+
+// vocabulary returns the vocabulary of a tokenizer.model, without the tokens of other files.
+func (m *spmModel) vocabulary() *Vocabulary {
+	v := newVocabulary(SentencePiece)
+	v.BOS, v.EOS, v.Unknown, v.Pad = m.bos, m.eos, m.unk, m.pad
+	v.Tokens = slices.Clone(m.pieces)
+	for id := range v.Tokens {
+		if t := &v.Tokens[id]; t.Type == TokenUserDefined {
+			t.Text = strings.ReplaceAll(t.Text, spmSpace, " ")
+		}
+	}
+	return v
+}
+
 // addTokens sets the added tokens that are missing in the vocabulary or have another type there.
+// As in llama.cpp's converter, tokenizer_config.json always decides the type and the score.
 func (j *tokenizerJSON) addTokens(v *Vocabulary) {
 	for _, a := range j.Added {
 		id := int(a.ID)
 		for len(v.Tokens) <= id {
 			v.Tokens = append(v.Tokens, padToken(len(v.Tokens)))
 		}
-		if t := v.Tokens[id]; t.Text != a.Content || !t.Type.matched() {
+		if t := v.Tokens[id]; t.Text != a.Content || !t.Type.matched() || a.file == configFile {
 			v.Tokens[id] = addedVocabularyToken(a.Content, a.Special)
 		}
 	}
@@ -52,8 +147,8 @@ func (j *tokenizerJSON) bytesVocabulary(s *tokenizerSpec, usual string) *Vocabul
 	}
 	v.Tokens = s.vocabularyTokens()
 	for _, a := range j.Added {
-		t := addedVocabularyToken(a.Content, a.Special)
-		v.Tokens[a.ID] = Token{Text: t.Text, Type: t.Type} // this kind has no scores
+		// This kind has no scores, and ▁ does not stand for a space in it.
+		v.Tokens[a.ID] = Token{Text: a.Content, Type: addedVocabularyToken(a.Content, a.Special).Type}
 	}
 	for _, m := range s.merges {
 		if strings.Contains(m[0]+m[1], " ") {
@@ -102,7 +197,6 @@ func (s *tokenizerSpec) vocabularyTokens() []Token {
 // own. There are merges that scores cannot express.
 func (j *tokenizerJSON) charsVocabulary(s *tokenizerSpec) *Vocabulary {
 	v := newVocabulary(SentencePiece)
-	v.AddBOS = true
 	if id, ok := s.vocab[s.unk]; ok && s.unk != "" {
 		v.Unknown = int(id)
 	}
@@ -141,21 +235,20 @@ func (j *tokenizerJSON) charsVocabulary(s *tokenizerSpec) *Vocabulary {
 		score(int32(id))
 	}
 	if v.beyond == nil {
-		v.beyond = v.sameMerges(slices.DeleteFunc(slices.Clone(s.merges), s.isRun()))
+		v.beyond = v.sameMerges(slices.DeleteFunc(slices.Clone(s.merges), s.involvesAdded()))
 	}
 	return v
 }
 
-// isRun returns whether a merge makes an added token that repeats one character. Gemma's tokens for
-// up to 31 spaces or line ends are made by merges in tokenizer.json and matched in the text in
-// GGUF, with one result.
-func (s *tokenizerSpec) isRun() func(merge [2]string) bool {
-	runs := map[string]bool{}
+// involvesAdded returns whether a merge needs or makes an added token. In GGUF such a token is
+// matched in the text before anything is merged, so the merge does not count. Examples are Gemma's
+// runs of spaces, and words that were added although the vocabulary had them.
+func (s *tokenizerSpec) involvesAdded() func(merge [2]string) bool {
+	added := map[string]bool{}
 	for _, a := range s.added {
-		first, _ := utf8.DecodeRuneInString(a.text)
-		runs[a.text] = strings.Trim(a.text, string(first)) == ""
+		added[a.text] = true
 	}
-	return func(merge [2]string) bool { return runs[merge[0]+merge[1]] }
+	return func(m [2]string) bool { return added[m[0]] || added[m[1]] || added[m[0]+m[1]] }
 }
 
 // sameMerges returns an error if the merges differ from those that the scores express, or in their
@@ -211,9 +304,9 @@ func (s *tokenizerSpec) spacePrefix() (bool, error) {
 		if st.name != "Metaspace" {
 			return false, fault.Unsupported("a SentencePiece pre-tokenizer that GGUF cannot represent")
 		}
-		for id, token := range s.tokens {
-			if strings.LastIndex(token, spmSpace) > 0 {
-				return false, fault.Unsupported("pre-tokenizer Metaspace that splits, with %s inside token %d, which GGUF cannot represent", spmSpace, id)
+		for _, m := range s.merges {
+			if strings.LastIndex(m[0]+m[1], spmSpace) > 0 {
+				return false, fault.Unsupported("pre-tokenizer Metaspace that splits, with %s inside token %d, which GGUF cannot represent", spmSpace, s.id(m[0]+m[1]))
 			}
 		}
 	}

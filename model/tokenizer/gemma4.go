@@ -57,6 +57,6 @@ func (j *tokenizerJSON) gemma4Vocabulary(s *tokenizerSpec) *Vocabulary {
 		}
 		v.Merges = append(v.Merges, m[0]+" "+m[1])
 	}
-	v.beyond = inJSON(err)
+	v.beyond = inFile(jsonFile, err)
 	return v
 }

@@ -20,7 +20,14 @@ func (t *GGUF) Tokenizer() (*Tokenizer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return v.Tokenizer()
+	tok, err := v.Tokenizer()
+	if err != nil {
+		return nil, err
+	}
+	if err := tok.checkSpaces(); err != nil {
+		return nil, err
+	}
+	return tok, nil
 }
 
 // Vocabulary reads the tokenizer in neutral form.

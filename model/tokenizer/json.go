@@ -40,6 +40,8 @@ type addedJSON struct {
 	RStrip     bool   `json:"rstrip"`
 	Normalized bool   `json:"normalized"`
 	Special    bool   `json:"special"`
+
+	file string // the file of a checkpoint that its flags come from; empty: that of the vocabulary
 }
 
 // stepJSON is a normalizer, pre-tokenizer or decoder; its type determines which members are used.

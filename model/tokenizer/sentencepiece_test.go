@@ -105,15 +105,7 @@ func FuzzSentencePiece(f *testing.F) {
 	f.Add(tinyPieces(), []byte("ab a\xff"))
 	f.Add(readFile(f, filepath.Join(tokenizerFolder, "spm.model")), []byte("the level 數 <s>"))
 	f.Fuzz(func(t *testing.T, data, text []byte) {
-		m, err := parseSentencePiece(data)
-		if err != nil {
-			return
-		}
-		v, err := (&Folder{Rows: len(m.pieces) + 1, Files: map[string][]byte{"added_tokens.json": nil}}).piecesVocabulary(m, nil)
-		if err != nil {
-			return
-		}
-		tok, err := v.Tokenizer()
+		tok, err := folder(1000, map[string][]byte{"tokenizer.model": data}).Tokenizer()
 		if err != nil {
 			return
 		}

@@ -64,7 +64,7 @@ func TestSlow(t *testing.T) {
 func TestSlowSpecial(t *testing.T) {
 	files := map[string][]byte{
 		"vocab.json": []byte(`{"a":0,"b":1,"ab":2,"<|end|>":3}`), "merges.txt": []byte("a b\n"),
-		"tokenizer_config.json": []byte(`{"eos_token":"<|end|>","pad_token":{"content":"<|pad|>"},"unk_token":null,"added_tokens_decoder":{"5":{"content":"<|x|>","special":true}}}`),
+		"tokenizer_config.json": []byte(`{"eos_token":"<|end|>","pad_token":{"content":"<|pad|>"},"unk_token":null,"added_tokens_decoder":{"4":{"content":"<|x|>","special":true}}}`),
 	}
 	f := folder(8, files)
 	f.Arch = "qwen2"
@@ -72,7 +72,7 @@ func TestSlowSpecial(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := tok.Encode([]byte("ab<|x|>ba<|pad|><|end|>")); !slices.Equal(got, []int32{2, 5, 1, 0, 6, 3}) {
+	if got := tok.Encode([]byte("ab<|x|>ba<|pad|><|end|>")); !slices.Equal(got, []int32{2, 4, 1, 0, 5, 3}) {
 		t.Errorf("got %v", got)
 	}
 	f.Arch = "llama"

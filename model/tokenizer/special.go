@@ -1,54 +1,24 @@
 package tokenizer
 
 import (
+	"cmp"
 	"encoding/json"
-	"fmt"
-	"path"
-	"strings"
+	"slices"
 
 	"github.com/paretopress/paretopress/internal/fault"
 )
 
-// settings are the members of a JSON object. Members of an unexpected type are ignored, as by the
-// programs that use these files.
-type settings map[string]json.RawMessage
-
-// settings reads a JSON object from another file of the folder; it is empty if the file does not
-// exist.
-func (t *Folder) settings(name string) (s settings, err error) {
-	err = t.decode(name, &s)
-	return s, err
-}
-
-// text returns a string, or the content of a token written as an object.
-func (s settings) text(key string) string {
-	var text string
-	if json.Unmarshal(s[key], &text) == nil {
-		return text
-	}
-	var token struct {
-		Content string `json:"content"`
-	}
-	if json.Unmarshal(s[key], &token) == nil {
-		return token.Content
-	}
-	return ""
-}
-
-// number returns a token's number, or -1 if there is none.
-func (s settings) number(key string) int {
-	var n *int
-	if json.Unmarshal(s[key], &n) != nil || n == nil || *n < 0 {
-		return -1
-	}
-	return *n
-}
+// ends has the tokens that are put before and after a text. An empty string means none.
+type ends struct{ first, last string }
 
 // postJSON is a post-processor: it adds tokens to an encoded text.
 type postJSON struct {
 	Type       string      `json:"type"`
 	Processors []postJSON  `json:"processors"`
 	Single     []pieceJSON `json:"single"` // TemplateProcessing
+	Special    map[string]struct {
+		IDs []int64 `json:"ids"`
+	} `json:"special_tokens"`
 }
 
 // pieceJSON is a piece of a template: a token, or else the text.
@@ -58,154 +28,153 @@ type pieceJSON struct {
 	} `json:"SpecialToken"`
 }
 
-// ends returns the tokens that the post-processor puts before and after a text; empty: none.
-func (j *tokenizerJSON) ends() (first, last string, err error) {
-	if len(j.PostProcessor) == 0 {
-		return "", "", nil
-	}
-	var post postJSON
-	if err := json.Unmarshal(j.PostProcessor, &post); err != nil {
-		return "", "", fault.Malformed("post_processor: %v", err)
-	}
-	list := post.Processors
-	if post.Type != "Sequence" {
-		list = []postJSON{post}
-	}
-	for _, p := range list {
-		if n := len(p.Single); p.Type == "TemplateProcessing" && n > 1 {
-			if s := p.Single[0].Special; s != nil {
-				first = s.ID
-			}
-			if s := p.Single[n-1].Special; s != nil {
-				last = s.ID
+// readEnds decides which tokens are put around a text. The post-processor of tokenizer.json counts,
+// as in transformers 5. The flags of tokenizer_config.json count only where there is none.
+func (c *combined) readEnds() error {
+	if c.source == TekkenFile {
+		for key, text := range tekkenRoles {
+			if c.names[key] == "" && c.json.id(text) >= 0 {
+				c.names[key] = text
 			}
 		}
 	}
-	return first, last, nil
-}
-
-// graniteVocab is the size of a vocabulary whose models in Llama's class never start with BOS,
-// whatever their files say. llama.cpp's converter has the same exception.
-const graniteVocab = 49152
-
-// specials reads the special tokens, and whether they are added to texts.
-func (t *Folder) specials(v *Vocabulary, j *tokenizerJSON, cfg settings) error {
-	var model settings
-	if err := json.Unmarshal(t.Model, &model); err != nil {
-		return fmt.Errorf("config.json: %w", fault.Malformed("%v", err))
-	}
-	names := map[string]string{}
-	for _, name := range []string{"bos", "eos", "unk", "pad"} {
-		names[name] = cfg.text(name + "_token")
-	}
-	// What the post-processor does counts, and add_bos_token only without one: transformers reads
-	// the flags for other tokenizers.
-	decided := j != nil && len(j.PostProcessor) > 0 && string(j.PostProcessor) != "null"
-	if decided {
-		first, last, err := j.ends()
-		if err != nil {
-			return fmt.Errorf("tokenizer.json: %w", err)
-		}
-		v.AddBOS, v.AddEOS = false, false
-		if first != "" {
-			if cfg == nil {
-				names["bos"] = first
-			}
-			v.AddBOS = first == names["bos"] || first == cfg.text("cls_token")
-		}
-		if last != "" {
-			names["eos"], v.AddEOS = last, true
+	var post *postJSON
+	if raw := c.json.PostProcessor; len(raw) > 0 {
+		if err := json.Unmarshal(raw, &post); err != nil {
+			return c.inSource(fault.Malformed("post_processor: %v", err))
 		}
 	}
-	for name, id := range map[string]*int{"bos": &v.BOS, "eos": &v.EOS, "unk": &v.Unknown, "pad": &v.Pad} {
-		if n := j.find(v, names[name]); n >= 0 {
-			*id = n
-		} else if n := model.number(name + "_token_id"); n >= 0 && n < t.Rows {
-			*id = n
-		}
+	if post != nil {
+		c.ends = c.postEnds(post)
 	}
-	if !decided { // null has no effect
-		_ = json.Unmarshal(cfg["add_bos_token"], &v.AddBOS)
-		_ = json.Unmarshal(cfg["add_eos_token"], &v.AddEOS)
-	}
-	if (t.Arch == "llama" || t.Arch == "mistral") && t.Rows == graniteVocab {
-		v.AddBOS = false
-	}
-	if v.Kind == Gemma4 {
-		// The model needs BOS, although its tokenizer.json may leave that to the chat template.
-		v.AddBOS, v.Mask = true, j.find(v, cfg.text("mask_token"))
-	}
+	// Models of SentencePiece and Tekken begin every text with BOS, and their files need not say so.
+	usual := c.source == piecesFile || c.source == TekkenFile
+	c.ends.first = c.chooseEnd("bos_token", c.ends.first, post != nil, usual)
+	c.ends.last = c.chooseEnd("eos_token", c.ends.last, post != nil, false)
 	return nil
 }
 
-// find returns the number of a token by its text, preferring added tokens, or -1 if there is none.
-func (j *tokenizerJSON) find(v *Vocabulary, text string) int {
-	if text == "" {
-		return -1
+// postEnds returns the tokens that a post-processor puts around a text.
+func (c *combined) postEnds(post *postJSON) (e ends) {
+	list := post.Processors
+	if post.Type != "Sequence" {
+		list = []postJSON{*post}
 	}
-	if j != nil {
-		for _, a := range j.Added {
-			if a.Content == text {
-				return int(a.ID)
-			}
+	for _, p := range list {
+		n := len(p.Single)
+		if p.Type != "TemplateProcessing" || n < 2 {
+			continue
+		}
+		e = ends{c.postToken(p, p.Single[0]), c.postToken(p, p.Single[n-1])}
+		if added := slices.DeleteFunc(p.Single, func(piece pieceJSON) bool { return piece.Special == nil }); len(added) > e.count() {
+			c.warn("the post-processor of %s puts several tokens before or after a text, but only the outermost ones are "+
+				"used here and in GGUF files: let the chat template write the others", jsonFile)
 		}
 	}
-	for id, t := range v.Tokens {
-		if t.Text == text && t.Type != TokenUnused {
-			return id
+	return e
+}
+
+func (e ends) count() int { return min(len(e.first), 1) + min(len(e.last), 1) }
+
+// postToken returns the token of a piece of a template, or "" if the piece stands for the text.
+func (c *combined) postToken(p postJSON, piece pieceJSON) string {
+	if piece.Special == nil {
+		return ""
+	}
+	text := piece.Special.ID
+	id, stated := c.json.id(text), p.Special[text].IDs
+	if id >= 0 && len(stated) > 0 && stated[0] != int64(id) {
+		c.warn("the post-processor of %s gives %q the id %d, but the token has the id %d, which is used here: correct "+
+			"the post-processor, because transformers follows it", jsonFile, text, stated[0], id)
+	}
+	return text
+}
+
+// chooseEnd returns the token that is added to a text in a role, "bos_token" or "eos_token". If
+// decided is set, there is a post-processor, and posted is the token that it adds. usual says
+// whether a token is added if no file says.
+func (c *combined) chooseEnd(key, posted string, decided, usual bool) string {
+	flag, given := c.config.flag("add_" + key)
+	named := c.roleToken(key)
+	if !decided {
+		if !flag && (given || !usual) {
+			return ""
 		}
+		if c.source == jsonFile && named != "" {
+			c.warn("add_%s is true in %s, which is followed, but %s has no post-processor, so transformers 5 does "+
+				"not add %q: set the flag to false if the model was trained without that token", key, configFile, jsonFile, named)
+		}
+		return named
+	}
+	switch {
+	case given && flag != (posted != "") && named != "":
+		c.warn("add_%s is %v in %s, but the post-processor of %s says the opposite, and is followed, as in "+
+			"transformers 5: correct the post-processor if the flag is right", key, flag, configFile, jsonFile)
+	case posted != "" && c.names[key] != "" && posted != named:
+		c.warn("%s is %q, but the post-processor of %s adds %q to every text, so that token is used: correct "+
+			"the post-processor if it is wrong", key, named, jsonFile, posted)
+	}
+	return posted
+}
+
+// roleToken returns the text of the token for "bos_token" or "eos_token", or "" if there is none.
+func (c *combined) roleToken(key string) string {
+	if text := c.names[key]; text != "" {
+		return text
+	}
+	id := c.model.number(key + "_id")
+	if c.pieces != nil && id < 0 {
+		id = map[string]int{"bos_token": c.pieces.bos, "eos_token": c.pieces.eos}[key]
+	}
+	if id < 0 {
+		id = c.json.id(classes[c.class].defaults[key])
+	}
+	return c.json.text(id)
+}
+
+// setSpecialTokens sets the ids of the special tokens, and whether they are added to texts.
+func (c *combined) setSpecialTokens(v *Vocabulary) {
+	roles := []struct {
+		key, added string
+		id         *int
+	}{
+		{"bos_token", c.ends.first, &v.BOS}, {"eos_token", c.ends.last, &v.EOS},
+		{"unk_token", "", &v.Unknown}, {"pad_token", "", &v.Pad},
+	}
+	for _, role := range roles {
+		if id := c.json.id(cmp.Or(role.added, c.names[role.key])); id >= 0 {
+			*role.id = id
+		} else if id := c.model.number(role.key + "_id"); id >= 0 && id < c.Rows {
+			*role.id = id
+		}
+	}
+	v.AddBOS, v.AddEOS = c.ends.first != "", c.ends.last != ""
+	if v.Kind == Gemma4 {
+		// The model needs BOS, although its tokenizer.json may leave that to the chat template.
+		v.AddBOS, v.Mask = true, c.json.id(c.names["mask_token"])
+	}
+}
+
+// id returns the id of a token, or -1 if there is none.
+func (j *tokenizerJSON) id(text string) int {
+	if i := slices.IndexFunc(j.Added, func(a addedJSON) bool { return a.Content == text }); i >= 0 {
+		return int(j.Added[i].ID)
+	}
+	if id, ok := j.Model.Vocab[text]; ok && text != "" {
+		return int(id)
 	}
 	return -1
 }
 
-// TemplateFolder holds chat templates beside chat_template.jinja, each in the file NAME.jinja.
-const TemplateFolder = "additional_chat_templates"
-
-// chatTemplates reads the chat templates: chat_template.jinja with those in [TemplateFolder], or
-// else chat_template in tokenizer_config.json, either one or several named ones, or else
-// chat_template.json.
-func (t *Folder) chatTemplates(v *Vocabulary, cfg settings) error {
-	data, err := t.read("chat_template.jinja")
-	if err != nil {
-		return err
+// text returns the text of a token, or "" if there is none.
+func (j *tokenizerJSON) text(id int) string {
+	if i := slices.IndexFunc(j.Added, func(a addedJSON) bool { return a.ID == int64(id) }); i >= 0 {
+		return j.Added[i].Content
 	}
-	if data != nil {
-		v.ChatTemplate = string(data)
-	}
-	if t.Glob != nil {
-		for _, file := range t.Glob(TemplateFolder + "/*.jinja") {
-			more, err := t.read(file)
-			if err != nil {
-				return err
-			}
-			v.addTemplate(strings.TrimSuffix(path.Base(file), ".jinja"), string(more))
+	for text, other := range j.Model.Vocab {
+		if other == int64(id) {
+			return text
 		}
 	}
-	if v.ChatTemplate != "" || v.ChatTemplates != nil {
-		return nil
-	}
-	raw := cfg["chat_template"]
-	if len(raw) == 0 || string(raw) == "null" {
-		beside, err := t.settings("chat_template.json")
-		if err != nil {
-			return err
-		}
-		if raw = beside["chat_template"]; len(raw) == 0 || string(raw) == "null" {
-			return nil
-		}
-	}
-	if json.Unmarshal(raw, &v.ChatTemplate) == nil {
-		return nil
-	}
-	var list []struct {
-		Name     string `json:"name"`
-		Template string `json:"template"`
-	}
-	if err := json.Unmarshal(raw, &list); err != nil {
-		return fault.Malformed("chat_template is neither a string nor a list of named templates")
-	}
-	for _, n := range list {
-		v.addTemplate(n.Name, n.Template)
-	}
-	return nil
+	return ""
 }

@@ -59,9 +59,15 @@ type Vocabulary struct {
 	ChatTemplate  string            // Jinja; empty: none
 	ChatTemplates map[string]string // additional named templates, such as tool_use; nil: none
 
-	beyond error // see CheckGGUF
-	phi3   bool  // see phi3Name
+	beyond   error // see CheckGGUF
+	unusable error // see Check
+	phi3     bool  // see phi3Name
 }
+
+// Check returns an error if no runtime could generate text with the tokenizer and its model, because
+// the embedding has no row for the token that begins or ends a text. Such a model can still be
+// evaluated on plain text.
+func (v *Vocabulary) Check() error { return v.unusable }
 
 // CheckGGUF returns an error if GGUF cannot express how the tokenizer encodes text. It then can
 // become neither a GGUF file nor, by [Vocabulary.Tokenizer] and [Vocabulary.TokenizerJSON], another

@@ -95,7 +95,7 @@ func asJSON(t *testing.T, v any) string {
 // against llama.cpp's converter.
 func TestVocabularySpecial(t *testing.T) {
 	const base = `{"added_tokens":[{"id":3,"content":"<s>","special":true},{"id":4,"content":"</s>","special":true},
-		{"id":5,"content":"<|x|>"},{"id":7,"content":"two▁words"},{"id":6,"content":"<pad>"}],
+		{"id":5,"content":"<|x|>"},{"id":6,"content":"<pad>"},{"id":7,"content":"two▁words"}],
 		"pre_tokenizer":{"type":"ByteLevel","add_prefix_space":false},"decoder":{"type":"ByteLevel"},POST
 		"model":{"vocab":{"a":0,"b":1,"ab":2,"<s>":3},"merges":["a b"]}}`
 	template := func(parts string) string {
@@ -118,7 +118,7 @@ func TestVocabularySpecial(t *testing.T) {
 		{"a flag for no token", "", `{"add_bos_token":true}`, config, want{-1, -1, -1, -1, false, false}},
 		{"template without configuration", template(bos + "," + text), "", config, want{3, -1, -1, -1, true, false}},
 		{"template", template(bos + "," + text + "," + eos), `{"bos_token":"<s>","eos_token":"<|x|>"}`, config, want{3, 4, -1, -1, true, true}},
-		{"template of another token", template(eos + "," + text), `{"bos_token":"<s>"}`, config, want{3, -1, -1, -1, false, false}},
+		{"template of another token", template(eos + "," + text), `{"bos_token":"<s>"}`, config, want{4, -1, -1, -1, true, false}},
 		{"template against a flag", template(bos + "," + text), `{"bos_token":"<s>","add_bos_token":false}`, config, want{3, -1, -1, -1, true, false}},
 		{"a processor without a template, against a flag", `"post_processor":{"type":"ByteLevel"},`, `{"bos_token":"<s>","add_bos_token":true}`, config, want{3, -1, -1, -1, false, false}},
 		{"template of the text alone", template(text), `{"bos_token":"<s>","add_bos_token":null}`, config, want{3, -1, -1, -1, false, false}},
@@ -139,7 +139,7 @@ func TestVocabularySpecial(t *testing.T) {
 		}
 		tokens := []Token{
 			{"a", TokenNormal, 0}, {"b", TokenNormal, 0}, {"ab", TokenNormal, 0}, {"<s>", TokenControl, 0}, {"</s>", TokenControl, 0}, {"<|x|>", TokenControl, 0},
-			{"<pad>", TokenControl, 0}, {"two words", TokenUserDefined, 0}, {"[PAD8]", TokenUnused, 0}, {"[PAD9]", TokenUnused, 0},
+			{"<pad>", TokenControl, 0}, {"two▁words", TokenUserDefined, 0}, {"[PAD8]", TokenUnused, 0}, {"[PAD9]", TokenUnused, 0},
 		}
 		if !slices.Equal(v.Tokens, tokens) {
 			t.Errorf("%s: tokens %+v, want %+v", test.name, v.Tokens, tokens)
@@ -184,13 +184,8 @@ func TestChatTemplates(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		u := newVocabulary(BPE)
-		var cfg settings
-		if err := json.Unmarshal(made, &cfg); err != nil {
-			t.Fatal(err)
-		}
-		none := folder(8, nil)
-		if err := none.chatTemplates(u, cfg); err != nil || u.ChatTemplate != test.want || !maps.Equal(u.ChatTemplates, test.named) {
+		u, err := folder(8, map[string][]byte{"tokenizer.json": []byte(tinyTokenizer), "tokenizer_config.json": made}).Vocabulary()
+		if err != nil || u.ChatTemplate != test.want || !maps.Equal(u.ChatTemplates, test.named) {
 			t.Errorf("%s, from tokenizer_config.json: %v, %q, %v", test.name, err, u.ChatTemplate, u.ChatTemplates)
 		}
 	}
@@ -213,7 +208,7 @@ func TestVocabularyBad(t *testing.T) {
 		files map[string][]byte
 		kind  error
 	}{
-		{"no tokenizer.json, tokenizer.model or vocab.json", nil, nil},
+		{"no tokenizer.json, tokenizer.model, vocab.json or tekken.json", nil, nil},
 		{"tokenizer.json: unexpected end", map[string][]byte{"tokenizer.json": []byte("{")}, fault.ErrMalformed},
 		{"tokenizer.model: not a SentencePiece model", map[string][]byte{"tokenizer.model": []byte("IQ== 0\n")}, fault.ErrMalformed},
 		{"tokenizer_config.json: ", beside("tokenizer_config.json", "["), fault.ErrMalformed},
