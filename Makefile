@@ -201,6 +201,19 @@ check-checkpoints: build ## exported Hugging Face checkpoints in transformers, f
 	python3 -m venv $(CONVERTER_VENV) && $(CONVERTER_VENV)/bin/pip install -q -r bench/peers/requirements-checkpoints.txt
 	$(CONVERTER_VENV)/bin/python bench/peers/check_checkpoints.py --paretopress bin/paretopress $(CASES)
 
+TOKENIZERS_VENV ?= .venv-tokenizers
+FIRST ?= 0
+SEEDS ?= 3000
+TOKENFUZZ = $(GO) test ./internal/tokenfuzz -count=1 -timeout 0 -python $(abspath $(TOKENIZERS_VENV))/bin/python
+tokenizers-venv:
+	python3 -m venv $(TOKENIZERS_VENV) && $(TOKENIZERS_VENV)/bin/pip install -q -r bench/peers/requirements-tokenizers.txt
+
+check-tokenizers: tokenizers-venv ## compare the tokenizers of SEEDS generated checkpoints with transformers and llama.cpp (KEEP names a directory for them)
+	$(TOKENFUZZ) -first $(FIRST) -seeds $(SEEDS) -keep '$(abspath $(KEEP))'
+
+record-tokenizers: tokenizers-venv ## record the answers of transformers and llama.cpp that the tests of generated tokenizers use
+	$(TOKENFUZZ) -record
+
 MLX_VENV ?= .venv-mlx
 check-mlx: build ## folders for MLX, ours in mlx-lm and mlx-vlm and mlx-lm's own in the engine, for each family (CASES names some)
 	python3 -m venv $(MLX_VENV) && $(MLX_VENV)/bin/pip install -q -r bench/peers/requirements-mlx.txt
@@ -257,4 +270,4 @@ ci-long: vet ## what CI has no time for: vet for each system, all fuzz tests, th
 	$(MAKE) fuzz FUZZTIME=3000x
 	$(MAKE) race-short RACE_WITHOUT=go.temporal.io/server
 
-.PHONY: help cleanups build static binaries wheels release check-wheel check-install test race race-short arm64 windows exfat lint lint-new fmt vet workflowcheck generate generated histories cluster cluster-faults scale fuzz bench peers llama vulkan compressors conformance golden check-gguf check-checkpoints check-converter golden-converted golden-presets check-bitsandbytes check-report examples speed speed-matmul speed-search large ci ci-long bugs faults fuzz-short vet-systems
+.PHONY: help cleanups build static binaries wheels release check-wheel check-install test race race-short arm64 windows exfat lint lint-new fmt vet workflowcheck generate generated histories cluster cluster-faults scale fuzz bench peers llama vulkan compressors conformance golden check-gguf check-checkpoints check-converter golden-converted golden-presets check-bitsandbytes check-report examples speed speed-matmul speed-search large ci ci-long bugs faults fuzz-short vet-systems tokenizers-venv check-tokenizers record-tokenizers
