@@ -39,6 +39,8 @@ type writtenFile struct {
 	CRC string `json:"crc,omitempty"`
 	// Trial says how a GGUF file did in llama.cpp; nil in runs of earlier versions.
 	Trial *writer.Trial `json:"trial,omitempty"`
+	// Warning is the [writer.NLLCheck.Warning] of the file.
+	Warning string `json:"warning,omitempty"`
 }
 
 // writtenFiles reads what a run says of its files, by their names in its folder. It says nothing
@@ -122,6 +124,9 @@ func (w *Workbench) WriteFiles(ctx context.Context, in payload.WriteFilesInput, 
 			return out, err
 		}
 		want.Trial = made.Trial
+		if made.NLLCheck != nil {
+			want.Warning = made.NLLCheck.Warning
+		}
 		if info, err := os.Stat(path); err == nil && !info.IsDir() {
 			want.Bytes = info.Size()
 			if want.CRC, err = outfile.CRC(path); err != nil {
@@ -167,6 +172,10 @@ func (w *Workbench) CheckFiles(ctx context.Context, in payload.CheckFilesInput, 
 func TrialOf(folder, name string) *writer.Trial {
 	return recordOf(folder, name).Trial
 }
+
+// WarningOf says how a file of a run, given by its name there, differs from the model that was
+// evaluated. It is empty if the file does not differ.
+func WarningOf(folder, name string) string { return recordOf(folder, name).Warning }
 
 // Wrote reports whether a run has written a model of its front as one of its files. The front names
 // a better model before the file has it.

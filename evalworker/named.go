@@ -49,10 +49,11 @@ func NamedPath(path, size string, files int) string {
 	return strings.TrimSuffix(path, filepath.Ext(path)) + "-" + size + filepath.Ext(path)
 }
 
-// CheckNamed returns an error if there is something at path that this program has not written.
+// CheckNamed returns an error if there is something at path, or where its model card belongs, that
+// this program has not written.
 func CheckNamed(path string) error {
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) || writer.HasCard(path) {
-		return nil
+		return writer.CheckBeside(path, false)
 	}
 	return fmt.Errorf("%s has no paretopress model card beside it, so it may be yours: move it away, or give another --out", path)
 }

@@ -39,21 +39,15 @@ func besideBytes(ck *model.Checkpoint, job jobs.Run) (int64, error) {
 		return 0, nil
 	}
 	c := ck.Config()
-	o, err := job.Healing("", "").Options(job.ModelDigest, c.Parameters())
-	if err != nil {
-		return 0, err
-	}
-	modules := c.TrainedModules(o.Method.Dense())
-	var targets []sparseft.TargetModule
-	perRank, largest := int64(0), 0
-	for _, m := range modules {
-		targets = append(targets, sparseft.TargetModule{Name: m.Name, Rows: m.Rows, Cols: m.Cols, Experts: m.Count, Base: sparseft.Dense{}})
-		perRank += 4 * int64(m.Rows+m.Count*m.Cols)
-		largest = max(largest, m.Rows, m.Count*m.Cols)
-	}
-	n, err := o.BytesOf(targets)
+	o, n, err := deltaBytes(c, job)
 	if err != nil || o.Method != sparseft.LoRA || job.Deployable != jobs.DeployableGGUF {
 		return n, err
+	}
+	modules := c.TrainedModules(o.Method.Dense())
+	perRank, largest := int64(0), 0
+	for _, m := range modules {
+		perRank += 4 * int64(m.Rows+m.Count*m.Cols)
+		largest = max(largest, m.Rows, m.Count*m.Cols)
 	}
 	rank := int(n / perRank)
 	numbers := make([]float32, rank*largest) // only their number matters
@@ -63,4 +57,17 @@ func besideBytes(ck *model.Checkpoint, job jobs.Run) (int64, error) {
 			A: numbers[:m.Count*rank*m.Cols], B: numbers[:m.Rows*rank]})
 	}
 	return export.GGUFAdapterBytes(ck, nil, factors, export.GGUFOptions{})
+}
+
+// deltaBytes returns the options of a job's healing, and the size of its delta for the dense model.
+func deltaBytes(c model.Config, job jobs.Run) (o sparseft.Options, bytes int64, err error) {
+	if o, err = job.Healing("", "").Options(job.ModelDigest, c.Parameters()); err != nil {
+		return o, 0, err
+	}
+	var targets []sparseft.TargetModule
+	for _, m := range c.TrainedModules(o.Method.Dense()) {
+		targets = append(targets, sparseft.TargetModule{Name: m.Name, Rows: m.Rows, Cols: m.Cols, Experts: m.Count, Base: sparseft.Dense{}})
+	}
+	bytes, err = o.BytesOf(targets)
+	return o, bytes, err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/selftext"
 	"github.com/paretopress/paretopress/evalworker/task"
 	"github.com/paretopress/paretopress/evalworker/training"
+	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/hub"
 	"github.com/paretopress/paretopress/internal/jobs"
@@ -90,6 +91,14 @@ func Search(ck *model.Checkpoint, job jobs.Run) (out Searched, err error) {
 	if err := space.CheckTypes(s, job); err != nil {
 		return out, fault.Mark(fault.ErrJob, err)
 	}
+	if err := space.CheckHealing(s, target, c, job); err != nil {
+		return out, fault.Mark(fault.ErrJob, healingError(err))
+	}
+	if len(job.Files()) > 0 && job.Deployable != jobs.DeployableGGUF { // The space has checked a GGUF file.
+		if _, err := export.FolderFiles(ck, job.Deployable == jobs.DeployableMLX); err != nil {
+			return out, fault.Mark(fault.ErrJob, fault.Setting("deployable", "%w", err))
+		}
+	}
 	if job.Memory != "" {
 		if err := price.CheckSplit(ck, s, job); err != nil {
 			return out, fault.Mark(fault.ErrJob, err)
@@ -146,6 +155,9 @@ func CheckConversations(ck *model.Checkpoint, name string) error {
 
 // healingError names the flag of a run that an error of its healing is about.
 func healingError(err error) error {
+	if strings.HasPrefix(err.Error(), "--heal") {
+		return err
+	}
 	for _, flag := range []string{"method", "density", "rank", "learning-rate", "steps"} {
 		if about, ok := strings.CutPrefix(err.Error(), "--"+flag); ok && strings.IndexAny(about, ": ") == 0 {
 			return fault.Job("--heal-%s%s", flag, about)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -45,6 +46,19 @@ func (s Search) command(ctx context.Context, dir string) loadTimer {
 		}
 		return func() (objective.Times, error) { return runSpeedCommand(ctx, s.Command, path, commandLimit) }, nil
 	}
+}
+
+// CheckCommand returns an error if this machine lacks the program of a speed command, which may be
+// empty.
+func CheckCommand(line string) error {
+	words := strings.Fields(line)
+	if len(words) == 0 {
+		return nil
+	}
+	if _, err := exec.LookPath(words[0]); err != nil {
+		return fault.BadSetting("speed-command", "%w; install the program or give its path", err)
+	}
+	return nil
 }
 
 // runSpeedCommand runs a command on a GGUF file and returns the times that it prints: see

@@ -108,6 +108,9 @@ func (x *Subject) card(in Input, made exported, check NLLCheck) export.Card {
 		Text: x.Text.Name, TextDigest: x.Text.Digest, SeqLen: x.SeqLen, Units: made.units, Notes: made.notes,
 		Check: made.trial.note(fmt.Sprintf("NLL %v where the evaluated candidate has %v, nats per token over %d tokens (%s numerics)", check.Exported, check.Evaluated, check.Tokens, check.Numerics)),
 	}
+	if check.Warning != "" {
+		c.Notes = append(c.Notes, "Warning: "+check.Warning+".")
+	}
 	if in.Origin != nil {
 		c.Origin = *in.Origin
 	}

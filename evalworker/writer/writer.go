@@ -106,6 +106,8 @@ type NLLCheck struct {
 	Tokens    int64   `json:"tokens"`    // scored positions
 	Windows   []int   `json:"windows"`   // numbers of the windows of the text
 	Numerics  string  `json:"numerics"`
+	// Warning says why the export was kept although Relative exceeds Tolerance. It is usually empty.
+	Warning string `json:"warning,omitempty"`
 }
 
 // Tolerances for the relative difference in NLL between an export and the candidate. If weights are
@@ -153,13 +155,13 @@ func Check(in Input) (Input, error) {
 			return in, fault.Job("writer: --out: %w; choose another path", err)
 		}
 	}
-	return in, in.checkPaths(append(in.files(), in.Out)...)
+	return in, cmp.Or(in.checkTensorTypes(), in.checkPaths(append(in.files(), in.Out)...), in.checkParts())
 }
 
 // Write writes a candidate as a model that runtimes can load, reads it back and compares its NLL
 // with the candidate's. A GGUF file is also run in llama.cpp, if the subject's options have it. An
-// export that fails either is removed, so that Out only ever gets a verified model. A model card is
-// written with it. The input must come from [Check].
+// export that is broken is removed. One that has the candidate's weights and still differs is kept,
+// with [NLLCheck.Warning]. A model card is written with it. The input must come from [Check].
 func Write(ctx context.Context, x *Subject, in Input, report payload.Reporter) (Result, error) {
 	var out Result
 	paths := append(in.files(), in.Out)
@@ -219,7 +221,7 @@ func Write(ctx context.Context, x *Subject, in Input, report payload.Reporter) (
 	if made.files != nil {
 		first = filepath.Join(tmp, made.files[0])
 	}
-	check, err := x.readBack(ctx, first, want, made, report.Noted("read back"))
+	check, err := x.readBack(ctx, first, candidate, want, made, report.Noted("read back"))
 	if err != nil {
 		return out, err
 	}
@@ -375,7 +377,7 @@ func (in Input) check(x *Subject) (err error) {
 		return err
 	}
 	x.unnamed = x.adapter && in.Within > 0 && size > in.Within
-	return in.checkDiskSpace(size)
+	return cmp.Or(in.checkFolderFiles(x.Slot.Checkpoint), in.checkDiskSpace(size))
 }
 
 // checkDiskSpace returns an error if the disk has too little space for the given number of bytes.
@@ -485,8 +487,10 @@ func exactInputs(v model.Variant) model.Variant {
 }
 
 // readBack loads the export like any other model and compares its NLL with want, the NLL of the
-// candidate.
-func (x *Subject) readBack(ctx context.Context, path string, want float64, made exported, report payload.Reporter) (NLLCheck, error) {
+// candidate. written is the candidate without what an adapter holds.
+func (x *Subject) readBack(ctx context.Context, path string, written model.Variant, want float64, made exported,
+	report payload.Reporter,
+) (NLLCheck, error) {
 	check := NLLCheck{Evaluated: want, Tolerance: SameTolerance, Windows: x.Windows.Numbers, Numerics: x.Slot.Numerics().String()}
 	// In 16 bits llama.cpp holds the candidate in its source's type, and the export in binary16.
 	held, ok := x.Slot.Evaluator.(interface{ In16Bits() bool })
@@ -517,9 +521,7 @@ func (x *Subject) readBack(ctx context.Context, path string, want float64, made 
 	}
 	check.Relative = math.Abs(check.Exported-want) / math.Abs(want)
 	if !(check.Relative <= check.Tolerance) {
-		return check, fault.Mark(ErrDiffers, fmt.Errorf("writer: read back, the export has NLL %v where the candidate has "+
-			"%v, a relative difference of %.2g (the limit is %.0e): it was removed",
-			check.Exported, want, check.Relative, check.Tolerance))
+		check.Warning, err = explainDifference(check, x.Slot.Checkpoint, written, s.Checkpoint)
 	}
-	return check, nil
+	return check, err
 }

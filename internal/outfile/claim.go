@@ -28,6 +28,10 @@ func sidecar(path, suffix string) string {
 	return filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+suffix)
 }
 
+// Check returns an error if the file at path, or those that belong beside it, could not be written.
+// It tries the one with the longest name, and leaves nothing behind.
+func Check(path string) error { return durable.Check(sidecar(path, ".lock")) }
+
 // ownerOf returns the zero value if no run has claimed the path.
 func ownerOf(path string) owner {
 	var o owner

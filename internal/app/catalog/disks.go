@@ -12,11 +12,10 @@ import (
 // CheckWritable returns an error if a job could not write to the data folder or to its --out. It takes
 // a moment, and comes before the model is downloaded.
 func (cat *Catalog) CheckWritable(at Where) error {
-	if at.Dry {
-		return nil
-	}
 	if cat.Data != "" {
-		if err := durable.Check(cat.Data); err != nil {
+		if err := durable.Check(cat.Data); err != nil && at.Dry { // The job may be meant for another machine.
+			cat.Say("warning the job could not start here: %s: %s", fault.OneLine(err), otherData)
+		} else if err != nil {
 			return fmt.Errorf("%w: %s", err, otherData)
 		}
 	}

@@ -32,8 +32,8 @@ model and a configuration file as for eval. POINT is an ID from paretopress fron
 for the run's selected model (the default), or a size such as "size=90MB" for the best model within that
 size.
 
-Export verifies its output by loading and evaluating it, and removes it if it does not match the intended
-model. It also writes a model card.
+Export verifies its output by loading and evaluating it, and removes it only if it is broken. If the output
+has the right weights but predicts differently, it is kept with a warning. Export also writes a model card.
 
 --format gguf writes a file for llama.cpp. Levels (ways to compress a matrix) that have no GGUF quantization
 type are rejected, unless you add --simulated to store them in 16 bits.
@@ -268,7 +268,9 @@ func (s *session) export(ctx context.Context, in evalworker.ExportInput, vocabul
 	if out.Saving != nil {
 		s.Printf("saves   %s\n", out.Saving)
 	}
-	if c := res.NLLCheck; c != nil {
+	if c := res.NLLCheck; c != nil && c.Warning != "" {
+		s.Printf("warning %s\n", c.Warning)
+	} else if c != nil {
 		s.Printf("check   NLL %.6f, expected %.6f, in nats per token over %d tokens: passed\n", c.Exported, c.Evaluated, c.Tokens)
 	}
 	s.printer.PrintTrial(res.Trial)

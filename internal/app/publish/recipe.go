@@ -330,6 +330,11 @@ func (p *publication) targets(ck *model.Checkpoint, sizes []string) (map[string]
 		if p.Upload != "" && min(bytes, cmp.Or(p.c.Split, bytes)) > hub.MaxFileBytes {
 			return nil, fault.BadSetting("split", "%s would be a file of more than 500GB, which the Hub refuses: give --split %s", size, DefaultSplit)
 		}
+		if p.Deployable == jobs.DeployableGGUF {
+			if err := durable.Check(filepath.Join(p.c.Folder, p.c.Pattern.File(p.c.Base.Name, size))); err != nil {
+				return nil, fault.BadSetting("pattern", "%w; choose other names", err)
+			}
+		}
 		targets[size] = bytes
 	}
 	return targets, nil

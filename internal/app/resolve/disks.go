@@ -3,7 +3,10 @@ package resolve
 import (
 	"cmp"
 	"fmt"
+	"os"
+	"path/filepath"
 
+	"github.com/paretopress/paretopress/evalworker/speed"
 	"github.com/paretopress/paretopress/internal/app/catalog"
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/durable"
@@ -36,7 +39,7 @@ func checkDisk(folder string, bytes int64) error {
 
 // checkWritable returns an error if a run could not write to one of the places that it names.
 func (rs *Resolver) checkWritable(r RunRequest) error {
-	if r.Away || r.Dry {
+	if r.Away {
 		return nil
 	}
 	err := rs.Catalog.CheckWritable(r.Where)
@@ -44,6 +47,27 @@ func (rs *Resolver) checkWritable(r RunRequest) error {
 		err = fault.AsUsage(catalog.CheckOut(r.named))
 	}
 	return err
+}
+
+// checkMachine returns an error if a new run's workers are on this machine and it lacks the run's
+// speed command, or a place for its bank.
+func (rs *Resolver) checkMachine(p RunPlan) error {
+	if p.Exists || rs.Site.Elsewhere() {
+		return nil
+	}
+	// The default bank is in the data directory, which has a check of its own.
+	if bank := p.Job.Bank; filepath.Dir(bank) != rs.Catalog.Data && (p.Job.NeedsCosts() || p.Job.Quantizes()) {
+		err := durable.Check(filepath.Join(bank, "bank"))
+		info, absent := os.Stat(bank)
+		switch {
+		case err == nil:
+		case absent == nil && info.IsDir():
+			rs.Say("warning --bank: %s; the run will fail unless the bank has all that it needs", fault.OneLine(err))
+		default:
+			return fault.BadSetting("bank", "%w; choose another path", err)
+		}
+	}
+	return speed.CheckCommand(p.Job.SpeedCommand)
 }
 
 // checkFileSize returns an error if a run's largest GGUF file, of so many bytes, exceeds what the

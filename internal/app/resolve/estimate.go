@@ -67,7 +67,8 @@ func (rs *Resolver) Estimate(ctx context.Context, p *RunPlan) (e Estimate, err e
 	if p.Quick {
 		e.Search, e.Refine, e.HeldOut = 0, 0, 0
 	}
-	e.Unfit = cmp.Or(p.refusal(e.Sizes), CheckDisks(p.Job.Bank, e.Disk, p.Folder, e.Sizes.Files))
+	e.Unfit = cmp.Or(p.refusal(e.Sizes), CheckDisks(p.Job.Bank, e.Disk, p.Folder, e.Sizes.Files),
+		p.checkFileSize(e.Sizes.Largest))
 	return e, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/evalworker/writer"
 	"github.com/paretopress/paretopress/internal/app/catalog"
 	"github.com/paretopress/paretopress/internal/durable"
 	"github.com/paretopress/paretopress/internal/fault"
@@ -53,14 +54,12 @@ func checkNamed(named string, job jobs.Run) error {
 		if durable.Covers(path, job.Model, job.Teacher) != "" {
 			return fault.BadSetting("out", "%s is the run's input model; choose another name", path)
 		}
-		if err := evalworker.CheckNamed(path); err != nil {
+		if err := cmp.Or(evalworker.CheckNamed(path), writer.CheckBeside(path, job.HealMethod == "lora")); err != nil {
 			return fault.BadSetting("out", "%w", catalog.Taken(err))
 		}
-		_, discard, err := durable.Stage(path) // hours before the file is written there
-		if err != nil {
-			return fault.BadSetting("out", "%w", err)
+		if err := outfile.Check(path); err != nil { // hours before the file is written there
+			return fault.BadSetting("out", "%w; choose another path", err)
 		}
-		discard()
 	}
 	return nil
 }

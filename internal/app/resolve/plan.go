@@ -13,10 +13,12 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/paretopress/paretopress/evalworker"
+	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/internal/app/catalog"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -98,7 +100,7 @@ func (rs *Resolver) PlanRun(ctx context.Context, r RunRequest) (p RunPlan, err e
 	if p.Quick = r.IsQuick(); p.Resume && r.Quick == nil && !p.Relimited {
 		p.Quick = catalog.BegunQuick(p.Folder)
 	}
-	if err := checkNamed(r.named, p.Job); err != nil {
+	if err := cmp.Or(checkNamed(r.named, p.Job), rs.checkMachine(p)); err != nil {
 		return p, err
 	}
 	if err := rs.checkReplaced(p); err != nil || r.Dry && rs.Ahead != nil {
@@ -119,12 +121,30 @@ func (rs *Resolver) SpaceOf(ctx context.Context, job jobs.Run) (inputs.Searched,
 	}
 	searched, err := inputs.Search(ck, job)
 	if err == nil {
-		err = fault.Mark(fault.ErrJob, ck.Check())
+		err = fault.Mark(fault.ErrJob, cmp.Or(rs.checkTeacher(ctx, job, ck), ck.Check()))
 	}
 	if setting := (*fault.SettingError)(nil); errors.Is(err, search.ErrUnreachable) || errors.As(err, &setting) && (setting.Key == "types" || setting.Key == "deployable") {
 		err = fault.AsUsage(err)
 	}
 	return searched, err
+}
+
+// checkTeacher returns an error if a job names a teacher that cannot judge its model.
+func (rs *Resolver) checkTeacher(ctx context.Context, job jobs.Run, ck *model.Checkpoint) error {
+	if job.Teacher == "" {
+		return nil
+	}
+	teacher, err := rs.OpenAny(ctx, job.Teacher)
+	if _, ok := errors.AsType[*Undownloaded](err); ok {
+		return nil
+	}
+	if err == nil {
+		err = evaluator.CanTeach(teacher, ck)
+	}
+	if err != nil {
+		return fault.Setting("teacher", "%w", err)
+	}
+	return nil
 }
 
 // planNamed derives the run's id and folder from the job and checks what the folder holds.

@@ -34,6 +34,9 @@ func (p RunPlan) Warnings(f front.Front) []string {
 		if t := p.Trial(file); t != nil && t.Alarming() {
 			notes = append(notes, filepath.Base(file.Path)+" "+t.String())
 		}
+		if warning := p.Warning(file); warning != "" {
+			notes = append(notes, filepath.Base(file.Path)+": "+warning)
+		}
 	}
 	return notes
 }
@@ -41,6 +44,11 @@ func (p RunPlan) Warnings(f front.Front) []string {
 // Trial returns how a file of the run did in llama.cpp when it was written, or nil.
 func (p RunPlan) Trial(file front.File) *writer.Trial {
 	return evalworker.TrialOf(p.Folder, p.nameOf(file))
+}
+
+// Warning says how a file of the run differs from the model that was evaluated, if it does.
+func (p RunPlan) Warning(file front.File) string {
+	return evalworker.WarningOf(p.Folder, p.nameOf(file))
 }
 
 // Checksum returns the [evalworker.Checksum] of a file of the run.

@@ -21,9 +21,13 @@ type planner struct {
 	model, data string
 }
 
-func (pl planner) plan(size string, at catalog.Where, settings ...Setting) (RunPlan, error) {
+func (pl planner) resolver() *Resolver {
 	con := &ui.Console{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }}
-	rs := New(&catalog.Catalog{Console: con, Data: pl.data})
+	return New(&catalog.Catalog{Console: con, Data: pl.data})
+}
+
+func (pl planner) plan(size string, at catalog.Where, settings ...Setting) (RunPlan, error) {
+	rs := pl.resolver()
 	defer rs.CloseModels()
 	settings = append(settings, Setting{Key: "model", Value: pl.model}, Setting{Key: "device", Value: "none"},
 		Setting{Key: "evaluator", Value: "engine"})

@@ -8,13 +8,16 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/paretopress/paretopress/evalworker/inputs"
+	"github.com/paretopress/paretopress/evalworker/speed"
 	"github.com/paretopress/paretopress/evalworker/training"
 	"github.com/paretopress/paretopress/internal/app/catalog"
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/examples"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/packed"
 	"github.com/paretopress/paretopress/internal/taskjob"
+	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/space"
 )
@@ -106,14 +109,64 @@ func (rs *Resolver) buildSubnets(ctx context.Context, job jobs.Subnets) (_ jobs.
 	return job, rs.setSubnetSize(ctx, &job)
 }
 
-// CheckSubnets validates the job against its model and text by its first run, whose model does not
-// exist yet but has the same shape.
+// CheckSubnets validates the job against its model and text by all of its runs. Their models do not
+// exist yet, so the job's own stands in for them.
 func (rs *Resolver) CheckSubnets(ctx context.Context, p SubnetsPlan) error {
 	rs.SayTask(p.Job.Task)
+	if p.Job.HasExamples() {
+		return nil
+	}
+	if p.Job.Method == "scales" {
+		return fault.BadSetting("method", "scales trains a quantized model, but nas trains before it quantizes; "+
+			"leave the flag out")
+	}
+	if err := speed.CheckCommand(p.Job.SpeedCommand); err != nil && !rs.Site.Elsewhere() {
+		return err
+	}
+	ck, err := rs.OpenAny(ctx, p.Job.Model)
+	if err != nil {
+		return err
+	}
 	for _, step := range p.Job.Plan(p.Folder) {
-		if step.Run != nil {
-			step.Run.Model, step.Run.Text = p.Job.Model, p.Job.Text
-			return inputs.Check(ctx, *step.Run, rs.Hub())
+		if step.Run == nil {
+			continue
+		}
+		run := *step.Run
+		run.Model, run.Teacher, run.Text = p.Job.Model, "", p.Job.Text
+		if run.Heal != "" && run.WritesText() { // Healing needs a text, and the job has not written its own yet.
+			run.Text = jobs.GeneralText
+		}
+		_, err := inputs.CheckOn(ck, run)
+		if run.Quantizes() {
+			if err := cmp.Or(err, checkNarrowRows(ck.Config(), p.Job)); err != nil {
+				return fault.Usage("nas could not quantize its result: %w; --no-quantize leaves out that step", err)
+			}
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkNarrowRows returns an error if a job's widths or groups give a matrix rows that no
+// quantization type of GGUF fits.
+func checkNarrowRows(c model.Config, job jobs.Subnets) error {
+	block := packed.Q8_0.Block() // No type has smaller blocks.
+	for _, br := range c.Branches() {
+		key, kept := "widths", job.Widths
+		if br.Sub == model.Attention {
+			key, kept = "groups", job.Groups
+		}
+		for _, n := range kept {
+			if !c.CanNarrow(br) || n >= c.Portions(br.Block, br.Sub) {
+				continue
+			}
+			for _, m := range br.Modules {
+				if _, cols := c.Kept(m, n); cols%block != 0 {
+					return fmt.Errorf("--%s %d gives %s rows of %d weights, but GGUF needs a multiple of %d",
+						key, n, m.Name, cols, block)
+				}
+			}
 		}
 	}
 	return nil

@@ -214,6 +214,9 @@ func (pr *Printer) DryRunTraining(ctx context.Context, p resolve.TrainingPlan) e
 	if plan.Note != "" {
 		pr.Printf("# note    %s\n", plan.Note)
 	}
+	if plan.NoPEFT != "" {
+		pr.Printf("# note    no PEFT adapter will be written, because %s\n", plan.NoPEFT)
+	}
 	where := "merged into"
 	if plan.Beside > 0 {
 		where = ui.Megabytes(plan.Beside) + " of it stored separately from"

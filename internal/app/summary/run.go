@@ -208,6 +208,9 @@ func (pr *Printer) printEnd(p resolve.RunPlan, f front.Front) {
 				pr.Printf("problem %s\n", line[1])
 			}
 		}
+		if warning := p.Warning(file); warning != "" {
+			pr.Printf("warning %s\n", warning)
+		}
 		pr.PrintTrial(p.Trial(file))
 		pr.printSpeed(p, f, file, m.Compressed)
 	}
