@@ -15,6 +15,9 @@ import (
 // are stored, so that quantized weights stay quantized. ck may be a view with fewer experts. progress
 // is as in [HFOptions], and errors are those of [model.Checkpoint.Copy] and [HuggingFace].
 func CopyCheckpoint(dir string, ck *model.Checkpoint, progress func(done, total int64) error) (HFResult, error) {
+	if err := checkTokenizer(ck); err != nil {
+		return HFResult{}, err
+	}
 	stored, err := ck.Copy()
 	if err != nil {
 		return HFResult{}, fmt.Errorf("export: %w", err)

@@ -1,9 +1,11 @@
 package vocab
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +16,7 @@ import (
 	"github.com/paretopress/paretopress/internal/plaintext"
 	"github.com/paretopress/paretopress/internal/safetensors"
 	"github.com/paretopress/paretopress/model"
+	"github.com/paretopress/paretopress/model/tokenizer"
 )
 
 const configFile = "config.json"
@@ -106,11 +109,12 @@ func (f checkpointFiles) visitIDs(visit renumbering) error {
 }
 
 func (f checkpointFiles) write(ctx context.Context, dir string, c Cut) error {
-	for _, name := range glob(c.Model, slices.Concat(settingsFiles, model.SettingsFiles(), legalFiles)) {
-		if info, err := fs.Stat(f.dir, name); err != nil || info.IsDir() {
-			continue
-		}
-		data, err := f.pruned(name, c)
+	sources, err := f.sources(c.Model)
+	if err != nil {
+		return err
+	}
+	for name, data := range sources {
+		data, err := f.pruned(name, data, c)
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
@@ -137,12 +141,32 @@ func (f checkpointFiles) write(ctx context.Context, dir string, c Cut) error {
 	return nil
 }
 
-// pruned returns a file of the pruned checkpoint, or nil if the file is left out.
-func (f checkpointFiles) pruned(name string, c Cut) ([]byte, error) {
-	data, err := f.read(name)
-	if err != nil {
-		return nil, err
+// sources returns the files beside the weights from which those of a pruned checkpoint are made.
+// tekken.json is not among them, since its ids cannot have gaps. A tokenizer.json takes its place.
+func (f checkpointFiles) sources(ck *model.Checkpoint) (map[string][]byte, error) {
+	files := map[string][]byte{}
+	for _, name := range glob(ck, slices.Concat(settingsFiles, model.SettingsFiles(), legalFiles)) {
+		if info, err := fs.Stat(f.dir, name); err != nil || info.IsDir() {
+			continue
+		}
+		data, err := f.read(name)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		files[name] = data
 	}
+	// A tokenizer.json with Tekken's reserved tokens is recognized without tekken.json. Its copy must
+	// stay as it is, because stored runs know the copy by its digest.
+	if len(ck.Glob(tokenizer.TekkenFile)) == 0 || bytes.Contains(files["tokenizer.json"], []byte(`"<SPECIAL_`)) {
+		return files, nil
+	}
+	corrections, err := ck.TokenizerCorrections()
+	maps.Copy(files, corrections)
+	return files, err
+}
+
+// pruned returns a file of the pruned checkpoint, or nil if the file is left out.
+func (f checkpointFiles) pruned(name string, data []byte, c Cut) (_ []byte, err error) {
 	switch name {
 	case configFile:
 		perLayer := func(t tensor) bool { return strings.Contains(t.name, "embed_tokens_per_layer") }

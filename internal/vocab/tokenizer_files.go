@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/paretopress/paretopress/internal/ordered"
+	"github.com/paretopress/paretopress/model/tokenizer"
 )
 
 // removedTokens holds tokens as one file spells them.
@@ -34,6 +35,27 @@ func (r removedTokens) inMergeJSON(merge json.RawMessage) bool {
 	return json.Unmarshal(merge, &pair[0]) == nil && r.inMergeLine(pair[0])
 }
 
+// actualIDs returns a function that gives the id that the model uses for an added token. A file may
+// list another id, which transformers ignores.
+func (c Cut) actualIDs() func(text string, listed int) int {
+	var tokens []tokenizer.Token
+	if v, err := c.Model.Vocabulary(); err == nil { // Otherwise there are only the listed ids.
+		tokens = v.Tokens
+	}
+	ids := make(map[string]int, len(tokens))
+	for id, token := range tokens {
+		ids[spelling(token)] = id
+	}
+	return func(text string, listed int) int {
+		text = spelling(tokenizer.Token{Text: text})
+		id, known := ids[text]
+		if !known || text == "" || listed >= 0 && listed < len(tokens) && spelling(tokens[listed]) == text {
+			return listed
+		}
+		return id
+	}
+}
+
 // tokenMap prunes a JSON object that maps tokens to their ids.
 func (c Cut) tokenMap(data []byte) (json.RawMessage, removedTokens, error) {
 	all, err := ordered.Parse(data)
@@ -41,9 +63,10 @@ func (c Cut) tokenMap(data []byte) (json.RawMessage, removedTokens, error) {
 		return nil, nil, err
 	}
 	var kept ordered.Object
-	removed := removedTokens{}
+	removed, actual := removedTokens{}, c.actualIDs()
 	for _, m := range all {
 		id, err := strconv.Atoi(string(m.Value))
+		id = actual(m.Key, id)
 		switch {
 		case err != nil:
 			return nil, nil, fmt.Errorf("token %q has no valid id", m.Key)
@@ -67,10 +90,7 @@ func (c Cut) tokenizerJSON(data []byte) ([]byte, error) {
 	}
 	var added []json.RawMessage
 	if json.Unmarshal(file.Get("added_tokens"), &added) == nil { // Some models list their padding here.
-		file.Set("added_tokens", slices.DeleteFunc(added, func(entry json.RawMessage) bool {
-			var token struct{ ID int }
-			return json.Unmarshal(entry, &token) == nil && c.newID(token.ID) < 0
-		}))
+		file.Set("added_tokens", c.keptEntries(added))
 	}
 	for i, m := range file {
 		if m.Key != "model" {
@@ -80,6 +100,28 @@ func (c Cut) tokenizerJSON(data []byte) ([]byte, error) {
 		}
 	}
 	return file.MarshalJSON()
+}
+
+// keptEntries returns the entries of added_tokens that stay, with the ids that they have before the cut.
+func (c Cut) keptEntries(added []json.RawMessage) []json.RawMessage {
+	kept, actual := []json.RawMessage{}, c.actualIDs()
+	for _, entry := range added {
+		var token struct {
+			ID      int
+			Content string
+		}
+		_ = json.Unmarshal(entry, &token) // The tokenizer has been read from these entries.
+		id := actual(token.Content, token.ID)
+		if c.newID(id) < 0 {
+			continue
+		}
+		if members, err := ordered.Parse(entry); err == nil && id != token.ID {
+			members.Set("id", id)
+			entry, _ = members.MarshalJSON() // Only the keys are encoded, which cannot fail.
+		}
+		kept = append(kept, entry)
+	}
+	return kept
 }
 
 // bpeModel prunes the tokens and the merges of a tokenizer.json.
@@ -108,9 +150,12 @@ func (c Cut) tokenizerConfig(data []byte) ([]byte, error) {
 		return nil, err
 	}
 	added, _ := ordered.Parse(config.Get(key)) // The member is optional.
+	actual := c.actualIDs()
 	for i, m := range added {
+		var token struct{ Content string }
+		_ = json.Unmarshal(m.Value, &token) // Without a text, the listed id counts.
 		if id, err := strconv.Atoi(m.Key); err == nil {
-			added[i].Key = strconv.Itoa(c.newID(id))
+			added[i].Key = strconv.Itoa(c.newID(actual(token.Content, id)))
 		}
 	}
 	if added != nil {
