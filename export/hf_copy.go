@@ -12,8 +12,8 @@ import (
 )
 
 // CopyCheckpoint writes a Hugging Face checkpoint or an MLX model with its tensors exactly as they
-// are stored, so that quantized weights stay quantized. ck may be a view with fewer experts. progress
-// is as in [HFOptions], and errors are those of [model.Checkpoint.Copy] and [HuggingFace].
+// are stored, so that quantized weights stay quantized. ck may be a view with fewer experts.
+// progress is as in [HFOptions], and errors are those of [model.Checkpoint.Copy] and [HuggingFace].
 func CopyCheckpoint(dir string, ck *model.Checkpoint, progress func(done, total int64) error) (HFResult, error) {
 	if err := checkTokenizer(ck); err != nil {
 		return HFResult{}, err
@@ -33,7 +33,7 @@ func CopyCheckpoint(dir string, ck *model.Checkpoint, progress func(done, total 
 		return HFResult{}, fmt.Errorf("export: %w", err)
 	}
 	maps.Copy(files, stored.Settings)
-	sharded := slices.ContainsFunc(stored.Tensors, func(t model.FileTensor) bool { return t.File != stored.Tensors[0].File })
+	sharded := stored.Tensors[0].File != stored.Tensors[len(stored.Tensors)-1].File
 	arrays := make([]array, len(stored.Tensors))
 	for i, t := range stored.Tensors {
 		arrays[i] = array{name: t.Name, dtype: t.Type, shape: t.Shape, write: t.WriteData, tight: true}

@@ -92,7 +92,9 @@ func (c *Checkpoint) replace(name string, w *compressed) error {
 		return err
 	}
 	delete(c.tensors, scales.Name)
-	c.tensors[name] = Tensor{Name: name, Shape: []int{w.rows, w.cols}, Type: w.scheme().numbers, kind: notDecoded, compressed: w}
+	c.tensors[name] = Tensor{
+		Name: name, Shape: []int{w.rows, w.cols}, Type: w.scheme().numbers, kind: notDecoded, compressed: w,
+	}
 	return nil
 }
 

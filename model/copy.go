@@ -38,8 +38,8 @@ func (t FileTensor) WriteData(w io.Writer) error {
 	return nil
 }
 
-// Copy is what a Hugging Face checkpoint or an MLX model stores, without any conversion. It includes
-// the parts that a [Checkpoint] leaves out, such as a vision encoder.
+// Copy is what a Hugging Face checkpoint or an MLX model stores, without any conversion. It
+// includes the parts that a [Checkpoint] leaves out, such as a vision encoder.
 type Copy struct {
 	Tensors []FileTensor
 	// Settings has config.json and the settings of the quantization and of the encoders, by file name.

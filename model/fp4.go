@@ -32,7 +32,8 @@ func (w fp4Matrix) decodeRows(first, n int, dst []float32) {
 	}
 }
 
-// decompressFP4 joins 4-bit floating-point codes with their scales, as the tensor with the given name.
+// decompressFP4 joins 4-bit floating-point codes with their scales, as the tensor with the given
+// name.
 func (c *Checkpoint) decompressFP4(name string, codes Tensor) error {
 	delete(c.tensors, codes.Name)
 	if _, ok := c.tensors[name]; ok {

@@ -73,9 +73,9 @@ func (c *Checkpoint) decompressFP8(t Tensor, declared []scheme) error {
 	return nil
 }
 
-// findBlock sets the size of a block to the first one that fits the shape of the scales, and reports
-// whether there is one. The declared sizes come before the usual ones, because several sizes fit if
-// the last blocks are smaller. stack has the dimensions before the rows.
+// findBlock sets the size of a block to the first one that fits the shape of the scales, and
+// reports whether there is one. The declared sizes come before the usual ones, because several
+// sizes fit if the last blocks are smaller. stack has the dimensions before the rows.
 func (w *blockScaled) findBlock(stack []int, declared []scheme) bool {
 	sizes := append(slices.Clone(declared), scheme{height: whole, width: whole}, scheme{height: 1, width: whole})
 	for _, n := range []int{128, 256, 64, 32, 16, 8} {

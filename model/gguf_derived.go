@@ -2,8 +2,8 @@ package model
 
 import "slices"
 
-// RopeTensors returns the float32 vectors in which a GGUF file stores the factors of the model's rope
-// scaling. It returns nil if there is no scaling, or if keys express it.
+// RopeTensors returns the float32 vectors in which a GGUF file stores the factors of the model's
+// rope scaling. It returns nil if there is no scaling, or if keys express it.
 func (c Config) RopeTensors() []Tensor {
 	if factors := c.RopeFactors(); factors != nil {
 		return []Tensor{namedVector(ropeFreqs, factors)}

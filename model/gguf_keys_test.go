@@ -135,7 +135,8 @@ func TestOllama(t *testing.T) {
 	}
 }
 
-// TestOllamaCapDoesNotDependOnSize checks that only the default of Ollama's first converter is ignored.
+// TestOllamaCapDoesNotDependOnSize checks that only the default of Ollama's first converter is
+// ignored.
 func TestOllamaCapDoesNotDependOnSize(t *testing.T) {
 	for key, ignored := range map[string]bool{"gemma3.rope.global.freq_base": true, "gemma3.rope.local.freq_base": false} {
 		for _, blocks := range []uint32{2, 26} {

@@ -11,8 +11,8 @@ import (
 // zeroFormats has the checkpoint_format for each [gptqMatrix.zeroOffset].
 var zeroFormats = [2]string{"gptq_v2", "gptq"}
 
-// checkZeros compares the zero points of GPTQ matrices with the settings. It corrects the convention
-// where the files prove it wrong, and otherwise only warns.
+// checkZeros compares the zero points of GPTQ matrices with the settings. It corrects the
+// convention where the files prove it wrong, and otherwise only warns.
 func (c *Checkpoint) checkZeros(q *quantizationJSON, all []*gptqMatrix) {
 	symmetric, asymmetric := false, false
 	for _, s := range q.integerSettings() {
@@ -40,7 +40,8 @@ func (c *Checkpoint) checkZeros(q *quantizationJSON, all []*gptqMatrix) {
 		for _, w := range uneven {
 			w.zeroOffset = 1 - w.zeroOffset
 		}
-		c.warn("the zero points are read in the format %s, because the weights would be off by one step in %s", actual, declared)
+		c.warn("the zero points are read in the format %s, because the weights would be off by one step in %s",
+			actual, declared)
 	case offByOne(uneven):
 		c.warn("the weights seem to be off by one quantization step, as if their zero points were in the format %s "+
 			"and not %s: if the model's scores are poor, set %s", actual, declared, q.otherZeros())
@@ -63,7 +64,8 @@ func (q *quantizationJSON) otherZeros() string {
 	return setting + " in the quantization settings of " + q.file
 }
 
-// centered reports whether the first groups of all rows have the zero point of symmetric quantization.
+// centered reports whether the first groups of all rows have the zero point of symmetric
+// quantization.
 func (w *gptqMatrix) centered(groups int) bool {
 	for g := range groups {
 		for row := range w.rows {

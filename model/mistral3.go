@@ -9,7 +9,8 @@ var mistral3 = family{
 	types:   []string{"ministral3", "mistral3"},
 	classes: []string{"Ministral3ForCausalLM", "Mistral3ForConditionalGeneration"}, gguf: "mistral3",
 	defaults: Config{KVHeads: 8, HeadDim: 128, MaxPositions: 262144, NormEps: 1e-5, RopeTheta: 1e4, PairedHeads: true},
-	params:   mistral3Params, block: denseBlock, tensors: llamaTensors, mlx: &mlxFamily{}, yarnMultiplier: true, ropeTensors: true,
+	params:   mistral3Params, block: denseBlock, tensors: llamaTensors, mlx: &mlxFamily{},
+	yarnMultiplier: true, ropeTensors: true,
 }
 
 func mistral3Params(p *params) {

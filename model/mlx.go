@@ -86,7 +86,8 @@ func (c *Checkpoint) mlxSettings(f *mlxFamily) (o ordered.Object, err error) {
 	if err == nil && f.settings != nil {
 		err = f.settings(c.config, &o)
 	}
-	err = cmp.Or(err, c.config.notInMLX(c.config.ownLongRopeAttention(), "LongRoPE with a factor or attention_factor of its own"))
+	ownLong := c.config.ownLongRopeAttention()
+	err = cmp.Or(err, c.config.notInMLX(ownLong, "LongRoPE with a factor or attention_factor of its own"))
 	s := or(c.config.RopeScaling, RopeScaling{})
 	usual := math.Abs(s.Attention-yarnAttention(s.Factor, 1)) <= 1e-4 || s.Attention == 1 && c.config.family().yarnMultiplier
 	own := s.Type == "yarn" && (s.Fractional || !usual)

@@ -9,8 +9,8 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 )
 
-// rowPairs is a matrix of ModelOpt's signed 4-bit integers. A byte has a weight of an even row in its
-// lower half, and the weight below it in its upper half.
+// rowPairs is a matrix of ModelOpt's signed 4-bit integers. A byte has a weight of an even row in
+// its lower half, and the weight below it in its upper half.
 type rowPairs struct {
 	codes  Tensor // [rows/2, cols]
 	scales Tensor // [rows, groups]

@@ -29,8 +29,9 @@ type quantizationJSON struct {
 	integersJSON
 
 	Method    string                    `json:"quant_method"`
-	In4Bit    bool                      `json:"load_in_4bit"` // of bitsandbytes
-	Mode      string                    `json:"mode"`         // of MLX, which writes no method
+	Status    string                    `json:"quantization_status"` // of methodCompressed
+	In4Bit    bool                      `json:"load_in_4bit"`        // of bitsandbytes
+	Mode      string                    `json:"mode"`                // of MLX, which writes no method
 	KVCache   *cacheJSON                `json:"kv_cache_scheme"`
 	Sparsity  struct{ Format string }   `json:"sparsity_config"`
 	Transform map[string]any            `json:"transform_config"`
@@ -83,7 +84,7 @@ type quantGroupJSON struct {
 func given(value json.RawMessage) bool { return len(value) > 0 && string(value) != "null" }
 
 // parseQuantization parses a quantization_config. It returns nil if there is none, or if it is
-// MLX's. The quantization_status does not matter, since the tensors say how they are stored.
+// MLX's.
 func parseQuantization(data json.RawMessage) (*quantizationJSON, error) {
 	if !given(data) {
 		return nil, nil
@@ -162,6 +163,12 @@ func (q *quantizationJSON) checkCompressed() error {
 		}
 	}
 	return nil
+}
+
+// savedDense reports whether compressed-tensors has saved whole weights beside their scales. In a
+// compressed checkpoint, plain numbers beside scales may be codes that were converted by mistake.
+func (q *quantizationJSON) savedDense() bool {
+	return q.Method == methodCompressed && (q.Format == "dense" || q.Status != "" && q.Status != "compressed")
 }
 
 // modelOptNumbers maps each supported quant_algo to the numbers that its weights consist of, or to

@@ -19,8 +19,8 @@ var quantizationFiles = []struct{ name, method string }{
 	{"hf_quant_config.json", methodModelOpt},
 }
 
-// readQuantization returns the quantization settings of a checkpoint, or nil if it has none. Those in
-// config.json come first, as in transformers. It warns if another file contradicts them.
+// readQuantization returns the quantization settings of a checkpoint, or nil if it has none. Those
+// in config.json come first, as in transformers. It warns if another file contradicts them.
 func (c *Checkpoint) readQuantization(config []byte) (*quantizationJSON, error) {
 	settings, err := ordered.Parse(config)
 	if err != nil {

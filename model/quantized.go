@@ -89,13 +89,20 @@ func (c *Checkpoint) decompressScaled(q *quantizationJSON) error {
 	declared := q.schemes()
 	for _, name := range slices.Sorted(maps.Keys(c.tensors)) {
 		t := c.tensors[name]
-		weight, isPacked := strings.CutSuffix(name, "_packed")
+		weight, isPacked := name, strings.HasSuffix(name, ".weight_packed")
+		if isPacked {
+			weight = strings.TrimSuffix(name, "_packed")
+		}
 		scales := c.tensors[weight+"_scale"]
 		var err error
 		switch {
 		case t.compressed != nil:
 		case strings.HasSuffix(name, "activation_scale"): // for inputs, which are not rounded here
 			delete(c.tensors, name)
+		case strings.HasSuffix(name, weightSuffix) && t.kind.Known() && q.savedDense():
+			for _, part := range []string{"_scale", "_zero_point", "_global_scale", "_g_idx", "_shape"} {
+				delete(c.tensors, name+part)
+			}
 		case isPacked && t.Type != "U8":
 			err = c.decompressPacked(weight, t, declared)
 		case t.Type == "U8" && !isPacked && scales.kind.Known() && scales.Rows() == 2*t.Rows():
@@ -175,7 +182,7 @@ func (c *Checkpoint) plain() bool {
 	})
 }
 
-// Quantization returns the method by which a Hugging Face checkpoint's weights are quantized, such as
-// "gptq" or "compressed-tensors". It returns "mlx" for a quantized MLX model, and "" for plain
+// Quantization returns the method by which a Hugging Face checkpoint's weights are quantized, such
+// as "gptq" or "compressed-tensors". It returns "mlx" for a quantized MLX model, and "" for plain
 // weights and for GGUF files.
 func (c *Checkpoint) Quantization() string { return c.quantization }

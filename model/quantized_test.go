@@ -243,3 +243,14 @@ func TestLabelOnPlainWeightsCausesWarning(t *testing.T) {
 		require.NoError(t, ck.Close())
 	}
 }
+
+func TestScalesBesideWholeWeightsAreLeftOutUnlessCompressed(t *testing.T) {
+	for status, tensors := range map[string]int{"frozen": 1, "compressed": 2} {
+		c := &Checkpoint{tensors: byName([]Tensor{
+			floatTensor("x.weight", []int{2, 2}, 1), floatTensor("x.weight_scale", []int{2, 1}, 2),
+		})}
+		label := compressedLabel(`"type":"float","num_bits":8`) + `,"quantization_status":"` + status + `"`
+		require.NoError(t, c.decompress([]byte(`{"quantization_config":{`+label+`}}`)))
+		require.Len(t, c.tensors, tensors, status)
+	}
+}

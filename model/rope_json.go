@@ -90,7 +90,7 @@ func (p *params) readRopeJSON(r ropeJSON) {
 	case "longrope":
 		p.RopeScaling = p.longRopeOf(r, cmp.Or(positions, p.MaxPositions))
 	default:
-		p.fail(fault.Unsupported("rope scaling of type %q (default, linear, dynamic, llama3, yarn and longrope are supported)", kind))
+		p.fail(fault.Unsupported("rope scaling of type %q (want default, linear, dynamic, llama3, yarn or longrope)", kind))
 	}
 }
 

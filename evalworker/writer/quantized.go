@@ -31,7 +31,8 @@ func (in Input) copies(ck *model.Checkpoint) bool {
 // writeCopy writes such an export.
 func writeCopy(path string, ck *model.Checkpoint, progress func(done, total int64) error) (exported, error) {
 	res, err := export.CopyCheckpoint(path, ck, progress)
-	made := exported{bytes: res.Bytes, format: "Hugging Face checkpoint, " + res.Format, units: res.Units(), notes: res.Notes}
+	made := exported{bytes: res.Bytes, units: res.Units(), notes: res.Notes}
+	made.format = "Hugging Face checkpoint, " + res.Format
 	if res.Format == FormatMLX {
 		made.format = "MLX model"
 	}

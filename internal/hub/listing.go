@@ -27,8 +27,8 @@ const (
 // extraFiles are the optional files of a model.
 var extraFiles = []string{
 	"added_tokens.json", "chat_template.jinja", "chat_template.json", "generation_config.json", "special_tokens_map.json", "tokenizer.json", "tokenizer.model", "tokenizer_config.json",
-	"hf_quant_config.json", "quant_config.json", "quantization_config.json", "quantize_config.json", "processor_config.json",
-	"preprocessor_config.json", "video_preprocessor_config.json",
+	"hf_quant_config.json", "quant_config.json", "quantization_config.json", "quantize_config.json",
+	"processor_config.json", "preprocessor_config.json", "video_preprocessor_config.json",
 }
 
 // LicenseFiles are the names, as patterns of package path, of the files that licences ask to be

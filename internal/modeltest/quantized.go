@@ -16,9 +16,10 @@ import (
 	"github.com/paretopress/paretopress/internal/safetensors"
 )
 
-// Quantize replaces the matrices of a checkpoint whose names match a pattern by random quantized ones.
-// method is gptq or awq for 4 bits, compressed-tensors for 4 bits with zero points, or fp8 for blocks
-// of 16 x 16. Only fp8 takes stacks of experts. more has further members of the quantization_config.
+// Quantize replaces the matrices of a checkpoint whose names match a pattern by random quantized
+// ones. method is gptq or awq for 4 bits, compressed-tensors for 4 bits with zero points, or fp8
+// for blocks of 16 x 16. Only fp8 takes stacks of experts. more has further members of the
+// quantization_config.
 func Quantize(tb testing.TB, dir, method, pattern string, more map[string]any) {
 	tb.Helper()
 	path, names := filepath.Join(dir, "model.safetensors"), regexp.MustCompile(pattern)
@@ -46,7 +47,9 @@ func Quantize(tb testing.TB, dir, method, pattern string, more map[string]any) {
 		"config_groups": map[string]any{"all": map[string]any{"weights": map[string]any{"type": "int", "num_bits": 4}}},
 	}
 	maps.Copy(settings, more)
-	EditJSON(tb, filepath.Join(dir, "config.json"), func(config map[string]any) { config["quantization_config"] = settings })
+	EditJSON(tb, filepath.Join(dir, "config.json"), func(config map[string]any) {
+		config["quantization_config"] = settings
+	})
 }
 
 // EditJSON changes the object in a JSON file. It creates the file if there is none.

@@ -41,7 +41,9 @@ func withAddedTokens(t *testing.T, texts ...string) string {
 func TestOnlyOrdinaryAddedWordsArePruned(t *testing.T) {
 	markers := withAddedTokens(t, "кошка", "<think>", "✿RESULT✿")
 	named := withAddedTokens(t, "кошка", "пусто", "ответ")
-	modeltest.EditJSON(t, filepath.Join(named, "tokenizer_config.json"), func(config map[string]any) { config["pad_token"] = "пусто" })
+	modeltest.EditJSON(t, filepath.Join(named, "tokenizer_config.json"), func(config map[string]any) {
+		config["pad_token"] = "пусто"
+	})
 	require.NoError(t, os.WriteFile(filepath.Join(named, "chat_template.jinja"), []byte("ответ:"), 0o644))
 	for _, path := range []string{markers, asGGUF(t, markers, nil), named, asGGUF(t, named, nil)} {
 		ck := open(t, path)

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// A quantized output layer does not always have a row for each token. GPTQ and AWQ transpose it, and
-// zero points are packed into words along the tokens.
+// A quantized output layer does not always have a row for each token. GPTQ and AWQ transpose it,
+// and zero points are packed into words along the tokens.
 
 // layout says where a tensor of an embedding or output layer has the values of a token.
 type layout int

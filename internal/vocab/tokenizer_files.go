@@ -102,7 +102,8 @@ func (c Cut) tokenizerJSON(data []byte) ([]byte, error) {
 	return file.MarshalJSON()
 }
 
-// keptEntries returns the entries of added_tokens that stay, with the ids that they have before the cut.
+// keptEntries returns the entries of added_tokens that stay, with the ids that they have before the
+// cut.
 func (c Cut) keptEntries(added []json.RawMessage) []json.RawMessage {
 	kept, actual := []json.RawMessage{}, c.actualIDs()
 	for _, entry := range added {

@@ -13,7 +13,8 @@ import (
 	"github.com/paretopress/paretopress/model"
 )
 
-// requireSameTokens checks that a text of kept tokens is encoded as before, and returns the pruned model.
+// requireSameTokens checks that a text of kept tokens is encoded as before, and returns the pruned
+// model.
 func requireSameTokens(t *testing.T, ck *model.Checkpoint, text string) *model.Checkpoint {
 	kept := must(Complete(ck, func(int) bool { return false }))
 	pruned := written(t, Cut{Model: ck, Kept: kept})

@@ -150,7 +150,8 @@ from the run's calibration data.`,
 // extensions are the endings of exported files by their format.
 var extensions = map[string]string{evalworker.FormatGGUF: ".gguf", evalworker.FormatRecipe: ".yaml", evalworker.FormatEvoPress: ".txt"}
 
-// export writes a model. If vocabulary only names a model, in.Model is a pruned version of that one.
+// export writes a model. If vocabulary only names a model, in.Model is a pruned version of that
+// one.
 func (s *session) export(ctx context.Context, in evalworker.ExportInput, vocabulary jobs.Run) error {
 	model, what := jobs.Run{Model: in.Model}.ModelName(), ""
 	if in.Config != "" {

@@ -15,7 +15,8 @@ import (
 	"github.com/paretopress/paretopress/prune"
 )
 
-// worthPruning is the share of a model's parameters from which pruning its vocabulary is recommended.
+// worthPruning is the share of a model's parameters from which pruning its vocabulary is
+// recommended.
 const worthPruning = 0.05
 
 // SelectTokens chooses the tokens that a job keeps of its model, which it downloads if necessary.
