@@ -27,6 +27,11 @@ const (
 // extraFiles are the optional files of a model.
 var extraFiles = []string{
 	"added_tokens.json", "chat_template.jinja", "chat_template.json", "generation_config.json", "special_tokens_map.json", "tokenizer.json", "tokenizer.model", "tokenizer_config.json",
+}
+
+// settingsFiles are further optional files, with the settings of quantization tools and of
+// processors. A cached snapshot is complete without them, since earlier versions did not fetch them.
+var settingsFiles = []string{
 	"hf_quant_config.json", "quant_config.json", "quantization_config.json", "quantize_config.json",
 	"processor_config.json", "preprocessor_config.json", "video_preprocessor_config.json",
 }
@@ -57,14 +62,16 @@ var slowFiles = []string{"vocab.json", "merges.txt", "tekken.json"}
 // wanted reports whether a model needs a file, weights aside.
 func (l listing) wanted(name string) bool {
 	return describes(name) || matches(name, "tokenizer*.json", "additional_chat_templates/*.jinja", "adapter_config.json") ||
-		slices.Contains(extraFiles, name) || slices.Contains(slowFiles, name) && !l.has("tokenizer.json")
+		slices.Contains(extraFiles, name) || slices.Contains(settingsFiles, name) ||
+		slices.Contains(slowFiles, name) && !l.has("tokenizer.json")
 }
 
 // Companions returns the names, as patterns of package path, of the files of a folder beside its
 // configuration and weights that a job may read: tokenizer, templates, sampling settings, card and
 // licences.
 func Companions() []string {
-	return slices.Concat(extraFiles, slowFiles, LicenseFiles, []string{cardFile, "additional_chat_templates/*.jinja"})
+	return slices.Concat(extraFiles, settingsFiles, slowFiles, LicenseFiles,
+		[]string{cardFile, "additional_chat_templates/*.jinja"})
 }
 
 // maxList and maxIndex are the largest accepted sizes of a repository's file list and of an index,
