@@ -1,11 +1,14 @@
 package space
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobs"
 	"github.com/paretopress/paretopress/internal/machine"
+	"github.com/paretopress/paretopress/internal/packed"
+	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
 	"github.com/paretopress/paretopress/sparseft"
@@ -22,6 +25,9 @@ func CheckHealing(s *search.Space, target search.Target, c model.Config, job job
 	case method == sparseft.Scales && !job.Quantizes():
 		return fault.Setting("heal-method", "%s trains the scales of quantized matrices, but --space %s quantizes none; "+
 			"leave the flag out", method, job.Space)
+	case method == sparseft.Scales && !hasScales(s):
+		return fault.Setting("heal", "none of the types %s has scales that can be trained; use --heal-method %s",
+			strings.Join(job.Types, ", "), sparseft.LoRA)
 	case len(job.Files()) > 0 && method != sparseft.Scales && method != sparseft.LoRA:
 		return fault.Setting("heal-method", "the changes of %s can be neither merged into quantized matrices nor loaded "+
 			"as an adapter; use %s or %s", method, sparseft.Scales, sparseft.LoRA)
@@ -38,6 +44,16 @@ func CheckHealing(s *search.Space, target search.Target, c model.Config, job job
 			"give a larger size, or use --heal %s", size, machine.SizeText(least), jobs.HealBest)
 	}
 	return nil
+}
+
+// hasScales reports whether any level of a space stores its scales as 16-bit numbers, which are the
+// ones that can be trained.
+func hasScales(s *search.Space) bool {
+	levels, err := Levels(s)
+	return err != nil || slices.ContainsFunc(slices.Concat(levels...), func(l level.Level) bool {
+		t, _ := l.GGML()
+		return !l.Dense() && l != level.Drop && !l.FP8() && l.FourBit() == "" && t != packed.MXFP4 && t != packed.NVFP4
+	})
 }
 
 // leastOnFront returns a number of bytes that no model on the front of a job stays below.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -48,15 +47,15 @@ func (s Search) command(ctx context.Context, dir string) loadTimer {
 	}
 }
 
-// CheckCommand returns an error if this machine lacks the program of a speed command, which may be
-// empty.
+// CheckCommand returns an error if this machine lacks the program or the script of a speed command,
+// which may be empty.
 func CheckCommand(line string) error {
 	words := strings.Fields(line)
 	if len(words) == 0 {
 		return nil
 	}
-	if _, err := exec.LookPath(words[0]); err != nil {
-		return fault.BadSetting("speed-command", "%w; install the program or give its path", err)
+	if err := command.Find(words); err != nil {
+		return fault.BadSetting("speed-command", "%w; install it or correct its path", err)
 	}
 	return nil
 }

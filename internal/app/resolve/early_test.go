@@ -45,7 +45,8 @@ func TestDryRunFindsWhatWouldEndARunLate(t *testing.T) {
 		{"40kB", "", "--bank file", "--bank: "},
 		{"40kB", "", "--teacher other", "not versions of one model"},
 		{"42kB", "", "--heal best --heal-method spiel-ag", "use scales or lora"},
-		{"", "", "--space drop --objectives decode,kl --speed-command no-such-program", "install the program"},
+		{"", "", "--space drop --objectives decode,kl --speed-command no-such-program", "install it"},
+		{"", "", "--deployable transformers --types nf4,dense --heal best", "use --heal-method lora"},
 		{"", "", "--space sparsity --heal size=1kB", "no model of at most 1kB"},
 		{"", "", pruned + "--heal size=35kB", "no model of at most 35kB"},
 		{"", "", pruned + "--heal best --heal-method scales", "quantizes none"},
@@ -70,7 +71,7 @@ func TestNASFindsWhatWouldEndItsLaterSteps(t *testing.T) {
 		return rs.CheckSubnets(t.Context(), p)
 	}
 	for flags, want := range map[string]string{
-		"--objectives decode,kl --speed-command no-such-program": "install the program",
+		"--objectives decode,kl --speed-command no-such-program": "install it",
 		"--method scales": "nas trains before it quantizes",
 		"--widths 50":     "--widths 50 gives",
 		"--groups 1":      "--groups 1 gives",

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -42,13 +41,13 @@ func AbsoluteJob(job *jobs.Run, read bool) error {
 }
 
 // AbsoluteCommand returns a command line whose words that name files are absolute, so that it means
-// the same in any folder. It fails if the program cannot be found.
+// the same in any folder. It fails if the program or its script cannot be found.
 func AbsoluteCommand(line string) (string, error) {
 	words, err := command.Split(line)
 	if err != nil {
 		return "", err
 	}
-	if _, err := exec.LookPath(words[0]); err != nil {
+	if err := command.Find(words); err != nil {
 		return "", err
 	}
 	for i, word := range words {
