@@ -36,8 +36,8 @@ func layerTypes(layers, n int, other string) string {
 }
 
 func experts(count, used, ffn int) string {
-	return fmt.Sprintf(`"num_experts": %d, "num_local_experts": %[1]d, "num_experts_per_tok": %d, "moe_intermediate_size": %d`,
-		count, used, ffn)
+	return fmt.Sprintf(`"num_experts": %d, "num_local_experts": %[1]d, "num_experts_per_tok": %d,
+		"moe_intermediate_size": %d`, count, used, ffn)
 }
 
 func qwen35(layers, valueHeads int) string {
@@ -56,7 +56,8 @@ func gemma4(layers, every int) string {
 
 const (
 	gemma3Settings  = `"sliding_window": 512, "query_pre_attn_scalar": 256`
-	graniteSettings = `"embedding_multiplier": 12, "logits_scaling": 8, "residual_multiplier": 0.22, "attention_multiplier": 0.01`
+	graniteSettings = `"embedding_multiplier": 12, "logits_scaling": 8, "residual_multiplier": 0.22,
+		"attention_multiplier": 0.01`
 	qwen3VLSettings = `"rope_parameters": {"rope_type": "default", "rope_theta": 5e6, "mrope_section": [24, 20, 20],
 		"mrope_interleaved": true}`
 )
@@ -71,16 +72,20 @@ var familyShapes = map[string]familyShape{
 	"mistral-24b":  {"mistral", 40, 5120, 32768, 32, 8, 128, 131072, false, `"sliding_window": null`},
 	"ministral3-3b": {"ministral3", 26, 3072, 9216, 32, 8, 128, 131072, true, `"rope_parameters": {"rope_type": "yarn",
 		"rope_theta": 1e6, "factor": 16, "original_max_position_embeddings": 256, "llama_4_scaling_beta": 0.1}`},
-	"mixtral-8x7b":    {"mixtral", 32, 4096, 14336, 32, 8, 128, 32000, false, `"num_local_experts": 8, "num_experts_per_tok": 2`},
-	"qwen2-0.5b":      {"qwen2", 24, 896, 4864, 14, 2, 64, 151936, true, ""},
-	"qwen2-72b":       {"qwen2", 80, 8192, 29568, 64, 8, 128, 152064, false, ""},
-	"qwen3-1.7b":      {"qwen3", 28, 2048, 6144, 16, 8, 128, 151936, true, ""},
-	"qwen3-80-deep":   {"qwen3", 80, 5120, 25600, 64, 8, 128, 151936, false, ""},
-	"qwen3-30b-a3b":   {"qwen3_moe", 48, 2048, 6144, 32, 4, 128, 151936, false, experts(128, 8, 768) + `, "norm_topk_prob": true`},
-	"qwen3-vl-8b":     {"qwen3_vl_text", 36, 4096, 12288, 32, 8, 128, 151936, false, qwen3VLSettings},
-	"qwen3-vl-30b":    {"qwen3_vl_moe_text", 48, 2048, 6144, 32, 4, 128, 151936, false, qwen3VLSettings + ", " + experts(128, 8, 768)},
-	"qwen3.5-4b":      {"qwen3_5_text", 32, 2560, 9216, 16, 4, 256, 248320, true, qwen35(32, 32)},
-	"qwen3.5-27b-mtp": {"qwen3_5_text", 64, 5120, 17408, 24, 4, 256, 248320, false, qwen35(64, 48) + `, "mtp_num_hidden_layers": 1`},
+	"mixtral-8x7b": {"mixtral", 32, 4096, 14336, 32, 8, 128, 32000, false,
+		`"num_local_experts": 8, "num_experts_per_tok": 2`},
+	"qwen2-0.5b":    {"qwen2", 24, 896, 4864, 14, 2, 64, 151936, true, ""},
+	"qwen2-72b":     {"qwen2", 80, 8192, 29568, 64, 8, 128, 152064, false, ""},
+	"qwen3-1.7b":    {"qwen3", 28, 2048, 6144, 16, 8, 128, 151936, true, ""},
+	"qwen3-80-deep": {"qwen3", 80, 5120, 25600, 64, 8, 128, 151936, false, ""},
+	"qwen3-30b-a3b": {"qwen3_moe", 48, 2048, 6144, 32, 4, 128, 151936, false,
+		experts(128, 8, 768) + `, "norm_topk_prob": true`},
+	"qwen3-vl-8b": {"qwen3_vl_text", 36, 4096, 12288, 32, 8, 128, 151936, false, qwen3VLSettings},
+	"qwen3-vl-30b": {"qwen3_vl_moe_text", 48, 2048, 6144, 32, 4, 128, 151936, false,
+		qwen3VLSettings + ", " + experts(128, 8, 768)},
+	"qwen3.5-4b": {"qwen3_5_text", 32, 2560, 9216, 16, 4, 256, 248320, true, qwen35(32, 32)},
+	"qwen3.5-27b-mtp": {"qwen3_5_text", 64, 5120, 17408, 24, 4, 256, 248320, false,
+		qwen35(64, 48) + `, "mtp_num_hidden_layers": 1`},
 	"qwen3.5-35b-a3b": {"qwen3_5_moe_text", 40, 2048, 512, 16, 2, 256, 248320, false,
 		qwen35(40, 32) + `, "shared_expert_intermediate_size": 512, ` + experts(256, 8, 512)},
 	"gemma3-1b": {"gemma3_text", 26, 1152, 6912, 4, 1, 256, 262144, true, gemma3Settings},
@@ -98,7 +103,8 @@ var familyShapes = map[string]familyShape{
 	"phi3.5-mini": {"phi3", 32, 3072, 8192, 32, 32, 96, 32064, false, ""},
 	"phi4":        {"phi3", 40, 5120, 17920, 40, 10, 128, 100352, false, ""},
 	"phi4-mini":   {"phi3", 32, 3072, 8192, 24, 8, 128, 200064, true, ""},
-	"gpt2":        {"gpt2", 12, 768, 3072, 12, 12, 64, 50257, true, `"n_layer": 12, "n_embd": 768, "n_head": 12, "n_positions": 1024`},
+	"gpt2": {"gpt2", 12, 768, 3072, 12, 12, 64, 50257, true,
+		`"n_layer": 12, "n_embd": 768, "n_head": 12, "n_positions": 1024`},
 	"muse-glimmer": {"muse_glimmer_text", 52, 6656, 19968, 32, 2, 128, 202048, false,
 		layerTypes(52, 4, "sliding_attention") + `, "sliding_window": 2048`},
 }
@@ -161,7 +167,8 @@ var listedShapes = map[string]listedShape{
 	// Its first block has no attention.
 	"lfm2": {16, map[string]any{"shortconv.l_cache": uint32(3), "attention.head_count_kv": slices.Repeat([]int32{0, 2}, 8)},
 		func(b int) string {
-			return []string{"shortconv.in_proj shortconv.out_proj", "attn_q attn_k attn_v attn_output"}[b%2] + " ffn_gate ffn_up ffn_down"
+			mixers := []string{"shortconv.in_proj shortconv.out_proj", "attn_q attn_k attn_v attn_output"}
+			return mixers[b%2] + " ffn_gate ffn_up ffn_down"
 		}},
 	"deepseek2": {27, map[string]any{
 		"attention.head_count_kv": uint32(8), "attention.kv_lora_rank": uint32(256), "leading_dense_block_count": uint32(1),

@@ -41,7 +41,8 @@ func (in Input) checkTensorTypes() error {
 		return nil
 	}
 	if slices.Contains(Beside(in.Out), filepath.Clean(in.TensorTypes)) {
-		return fault.Job("writer: --tensor-types: %s is for the model's card or adapter; choose another path", in.TensorTypes)
+		return fault.Job("writer: --tensor-types: %s is for the model's card or adapter; choose another path",
+			in.TensorTypes)
 	}
 	if err := durable.Check(in.TensorTypes); err != nil {
 		return fault.Job("writer: --tensor-types: %w; choose another path", err)

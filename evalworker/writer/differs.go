@@ -12,9 +12,12 @@ import (
 // explainDifference decides what becomes of an export whose NLL is outside the tolerance. If the
 // file has the candidate's weights, the difference is one that its format cannot avoid, and the
 // result is a warning. Otherwise the file is broken, and the result is an error.
-func explainDifference(check NLLCheck, source *model.Checkpoint, candidate model.Variant, written *model.Checkpoint) (string, error) {
+func explainDifference(check NLLCheck, source *model.Checkpoint, candidate model.Variant,
+	written *model.Checkpoint,
+) (string, error) {
 	difference := fmt.Sprintf("read back, the export has NLL %.6g where the candidate has %.6g, "+
-		"a relative difference of %.2g (the limit is %.0e)", check.Exported, check.Evaluated, check.Relative, check.Tolerance)
+		"a relative difference of %.2g (the limit is %.0e)",
+		check.Exported, check.Evaluated, check.Relative, check.Tolerance)
 	// Fast numerics are too noisy to judge by, so the caller tries again with exact ones.
 	judged := check.Numerics != jobs.NumericsFast && !math.IsNaN(check.Relative) && !math.IsInf(check.Relative, 0)
 	if !judged || !hasWeights(written, source, candidate) {
