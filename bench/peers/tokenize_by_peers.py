@@ -16,6 +16,7 @@ types `question` and `answer` of those tests describe them. A question names one
 import ctypes
 import json
 import pathlib
+import re
 import sys
 import unicodedata
 from collections.abc import Callable
@@ -107,6 +108,12 @@ class Llama:
         return reading
 
 
+def normalize_between(text: str, tokens: list[str]) -> str:
+    """Brings the text between the given tokens to normalization form C."""
+    parts = re.split(f"({'|'.join(map(re.escape, tokens))})", text)
+    return "".join(part if part in tokens else unicodedata.normalize("NFC", part) for part in parts)
+
+
 def attempt(read: Callable[..., Reading], *arguments: Any) -> Reading:
     """Returns a reading, or the error that prevented it."""
     try:
@@ -125,8 +132,8 @@ def main() -> None:
         if "export" in question:
             export_loader = "plain" if loader == "plain" else "auto"  # The export corrects the other faults.
             answer["export"] = attempt(read_checkpoint, question["export"], export_loader, texts)
-            if question["nfc"]:
-                texts = [unicodedata.normalize("NFC", text) for text in texts]
+            if "normalize" in question:
+                texts = [normalize_between(text, question["normalize"]) for text in texts]
             answer["gguf"] = attempt(llama.read, question["gguf"], texts)
         print(json.dumps(answer), flush=True)
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/model"
@@ -73,8 +74,10 @@ func compare(t *testing.T, seed int, ask peers) {
 		require.NoError(t, os.CopyFS(filepath.Join(*keep, strconv.Itoa(seed)), os.DirFS(dir)))
 	}
 	ck, out := open(t, dir), t.TempDir()
-	q := question{dir, c.loader, filepath.Join(out, "export"), filepath.Join(out, "model.gguf"), c.texts(), false}
-	q.NFC = reflect.DeepEqual(c.json["normalizer"], object{"type": "NFC"})
+	q := question{dir, c.loader, filepath.Join(out, "export"), filepath.Join(out, "model.gguf"), c.texts(), nil}
+	if reflect.DeepEqual(c.json["normalizer"], object{"type": "NFC"}) {
+		q.Normalize = c.words
+	}
 	_, hfErr := export.HuggingFace(q.Export, ck, nil, export.HFOptions{})
 	_, ggufErr := export.GGUF(q.GGUF, ck, nil, export.GGUFOptions{})
 	if c.refusal != "" {
@@ -117,7 +120,8 @@ func compare(t *testing.T, seed int, ask peers) {
 	c.agree(t, "the GGUF file", q.Texts, c.excuse(ours, file, q.Texts, notes), file)
 	// If two tokens, or a token and the white space of another, compete for the same text, our
 	// tokenizer follows transformers in a GGUF file too.
-	if strings.Contains(notes, "overlap") || c.family == "phi3" && slices.Contains(c.words, "\n\n\n") {
+	beginsBlank := func(word string) bool { return strings.TrimSpace(word[:1]) == "" }
+	if strings.Contains(notes, "overlap") || c.family == "phi3" && slices.ContainsFunc(c.words, beginsBlank) {
 		file = c.excuse(file, theirs.GGUF, q.Texts, notes)
 	}
 	c.agree(t, "llama.cpp", q.Texts, file, theirs.GGUF)
@@ -127,7 +131,8 @@ func compare(t *testing.T, seed int, ask peers) {
 func (c *checkpoint) excuse(r, other reading, texts []string, notes string) reading {
 	r.IDs = slices.Clone(r.IDs)
 	for i := range min(len(texts), len(other.IDs)) {
-		hasAdded := slices.ContainsFunc(c.words, func(word string) bool { return strings.Contains(texts[i], word) })
+		text := norm.NFC.String(texts[i])
+		hasAdded := slices.ContainsFunc(c.words, func(word string) bool { return strings.Contains(text, norm.NFC.String(word)) })
 		leadingSpace := texts[i][0] == ' '
 		if hasAdded && strings.Contains(notes, "added tokens") || leadingSpace && strings.Contains(notes, "begins with a space") {
 			if r.IDs[i] = other.IDs[i]; i == 0 {

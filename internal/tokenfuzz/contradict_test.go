@@ -16,6 +16,7 @@ func (c *checkpoint) contradict() {
 		{"other class", c.nameOtherClass}, {"other flags", c.changeFlags}, {"renamed token", c.renameToken},
 		{"gap", c.leaveGap}, {"ignored file", c.listInOlderFile}, {"other end token", c.nameOtherEnd},
 		{"other template", c.addOtherTemplate}, {"BOS flag", c.flipBOS}, {"other first token", c.postOtherToken},
+		{"unlisted token", c.unlistToken}, {"other pattern", c.nameOtherPattern},
 	}
 	for _, i := range c.rng.Perm(len(ways)) {
 		if ways[i].apply() {
@@ -38,7 +39,7 @@ func (c *checkpoint) decoder() object {
 
 func (c *checkpoint) missRows() bool {
 	t, ok := c.newest()
-	if !ok || t.Content == endOfText && c.eos != endOfText {
+	if !ok || t.Content == endOfText && c.eos != endOfText || slices.Contains(fragments, t.Content) {
 		return false
 	}
 	c.rows = t.ID
@@ -75,6 +76,30 @@ func (c *checkpoint) nameOtherClass() bool {
 	c.config["tokenizer_class"] = "GPT2Tokenizer"
 	c.config["unk_token"] = "<unk>"
 	c.loader, c.warning = "plain", "GPT2Tokenizer"
+	return true
+}
+
+// nameOtherPattern names GPT-2's class for another pre-tokenizer, as SmolLM2 does.
+func (c *checkpoint) nameOtherPattern() bool {
+	if c.family != "llama" || !slices.Contains(c.features, "pre-tokenizer=tekken") {
+		return false
+	}
+	c.config["tokenizer_class"] = "GPT2Tokenizer"
+	c.loader, c.warning = "plain", "GPT2Tokenizer"
+	return true
+}
+
+// unlistToken removes a token of tokenizer.json from added_tokens_decoder.
+func (c *checkpoint) unlistToken() bool {
+	t, ok := c.newest()
+	listed, _ := c.json["added_tokens"].([]token)
+	if !ok || c.decoder() == nil || c.source != jsonFile || len(listed) < len(c.added) || c.family != "gemma3" {
+		return false
+	}
+	delete(c.decoder(), strconv.Itoa(t.ID))
+	if c.class != generic {
+		c.loader, c.warning = "plain", strconv.Quote(t.Content)
+	}
 	return true
 }
 

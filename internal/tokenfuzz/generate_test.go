@@ -293,22 +293,37 @@ func (c *checkpoint) gemma() {
 	c.json["pre_tokenizer"] = object{"type": "Split", "pattern": object{"String": " "}, "behavior": "MergedWithPrevious", "invert": false}
 	if c.chance(0.5, piecesFile) {
 		c.files[piecesFile] = c.vocab.sentencePiece(false, [3]int{3, 2, 1})
+	} else if c.chance(0.7, "runs of spaces") {
+		c.addRunsOfSpaces()
 	}
+}
+
+// addRunsOfSpaces adds tokens that Gemma both lists as added tokens and makes by merges.
+func (c *checkpoint) addRunsOfSpaces() {
+	c.vocab.tokens = append(c.vocab.tokens, "▁▁", "▁▁▁")
+	c.vocab.merges = append([][2]string{{"▁▁", "▁"}, {"▁", "▁▁"}, {"▁", "▁"}}, c.vocab.merges...)
+	c.model()["vocab"], c.model()["merges"] = c.vocab.ids(), c.vocab.merges
+	c.size += 2
+	for i, text := range []string{"▁▁", "▁▁▁"} {
+		c.added = append(c.added, token{ID: c.size - 2 + i, Content: text})
+	}
+	c.words = append(c.words, "  ")
 }
 
 // addTokens adds the tokens of a fine-tune, and lists them in some of the files.
 func (c *checkpoint) addTokens() {
 	inJSON := len(c.added)
 	markers := []string{"<|im_start|>", "<|im_end|>", "<think>", "</think>", "<｜tool▁call｜>", "[SEP]"}
-	words := []string{"Leibnitz", "пароход", "数据库", "库存量表", "New York", "\n\n\n", "the", "résumé", "<b>"}
+	words := []string{"Leibnitz", "пароход", "数据库", "库存量表", "New York", "\n\n\n", "the", "résumé", "ne\u0301e", "<b>", " of"}
 	flags := pick(c.rng, 0, 0, 0.1, 0.3)
 	c.features = append(c.features, fmt.Sprintf("flags=%v", flags))
 	for i, text := range slices.Concat(markers, words) {
-		if isMarker := i < len(markers); isMarker && c.chance(0.5, "") || !isMarker && c.chance(0.12, "") {
+		if isMarker := i < len(markers); isMarker && c.chance(0.5, "") || !isMarker && c.chance(0.1, "") {
 			special := isMarker && c.chance(0.7, "")
+			blank := strings.TrimSpace(text) == "" // The tokenizers library can crash if such a token has lstrip.
 			c.add(token{
 				Content: text, Special: special, Normalized: !special != c.chance(flags, ""),
-				Single: c.chance(flags, ""), LStrip: c.chance(flags, ""), RStrip: c.chance(flags, ""),
+				Single: c.chance(flags, ""), LStrip: c.chance(flags, "") && !blank, RStrip: c.chance(flags, ""),
 			})
 		}
 	}
@@ -357,6 +372,16 @@ func (c *checkpoint) nameTokens() {
 	}
 	if c.chance(0.2, "new pad token") {
 		names["pad_token"] = fresh("[PAD]")
+		if c.chance(0.5, "as an object") {
+			pad := token{Content: "[PAD]", Special: true, LStrip: c.chance(0.3, ""), Normalized: c.chance(0.3, "")}.settings()
+			if c.files[specialFile] == nil {
+				pad["__type"] = "AddedToken"
+			}
+			names["pad_token"] = pad
+		}
+	} else if slices.Contains(c.vocab.tokens, "_") && c.chance(0.1, "ordinary token as pad token") {
+		names["pad_token"] = "_"
+		c.words = append(c.words, "_")
 	}
 	if c.chance(0.15, "new token with a role") {
 		if c.chance(0.5, "") {
@@ -390,6 +415,12 @@ func (c *checkpoint) setEnds() {
 		last = c.eos
 	}
 	c.json["post_processor"] = c.postProcessor(first, last)
+	if addBOS && addEOS && !c.pieces && c.chance(0.5, "RoBERTa's post-processor") {
+		c.json["post_processor"] = object{
+			"type": "RobertaProcessing", "cls": []any{first, c.id(first)}, "sep": []any{last, c.id(last)},
+			"trim_offsets": true, "add_prefix_space": false,
+		}
+	}
 	if !addBOS && !addEOS && c.chance(0.5, "no post-processor") {
 		c.json["post_processor"] = nil
 	}

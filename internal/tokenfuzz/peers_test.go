@@ -28,8 +28,9 @@ type question struct {
 	Export     string   `json:"export,omitempty"`
 	GGUF       string   `json:"gguf,omitempty"`
 	Texts      []string `json:"texts"`
-	// NFC asks to normalize the texts for llama.cpp, which follows that key only from version 1.0.
-	NFC bool `json:"nfc"`
+	// Normalize has the added tokens of a model that normalizes text to form C. llama.cpp does that
+	// between them only from version 1.0.0, so the script does it for the older libraries.
+	Normalize []string `json:"normalize,omitempty"`
 }
 
 // reading is what a program makes of a model's tokenizer.

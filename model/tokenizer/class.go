@@ -89,9 +89,14 @@ func (c *combined) applySpacePrefix() {
 			"setting if it is wrong", prefix, configFile, c.source)
 	}
 	legacy, given := c.config.flag("legacy")
-	if c.class != classLlama && (legacy || !given) {
-		c.spec.normal = spmNormalizer(prefix)
-		return
+	if c.class != classLlama {
+		for i := range c.spec.added { // A normalized token would match only after the leading space.
+			c.spec.added[i].normalized = c.spec.added[i].normalized && !prefix
+		}
+		if legacy || !given || !prefix {
+			c.spec.normal = spmNormalizer(prefix)
+			return
+		}
 	}
 	c.spec.normal = nil
 	c.spec.meta = &metaspace{space: spmSpace, always: prefix && legacy, first: prefix && !legacy}

@@ -144,11 +144,8 @@ func (c *combined) makeSpec() (err error) {
 // tokenizer returns the tokenizer, or an error if it is damaged.
 func (c *combined) tokenizer() (*Tokenizer, error) {
 	if c.pieces != nil {
-		v, err := c.vocabulary()
-		if err != nil {
-			return nil, err
-		}
-		if c.spec.merges, c.spec.ranks, err = v.scoreMerges(); err != nil {
+		var err error
+		if c.spec.merges, c.spec.ranks, err = c.pieces.vocabulary().scoreMerges(); err != nil {
 			return nil, c.inSource(err)
 		}
 	}

@@ -177,14 +177,12 @@ func (c *combined) renamePieces(own, numbered []addedJSON) (remaining, spelled [
 	for i := range numbered {
 		a := &numbered[i]
 		a.Content = addedVocabularyToken(a.Content, a.Special).Text
-		if c.pieces.prefix && c.class != classLlama {
-			a.Normalized = false // Otherwise it would match only after the space that is put before a text.
-		}
 		if _, known := vocab[a.Content]; known || a.ID < 0 || a.ID >= int64(len(pieces)) {
 			continue
 		}
 		delete(vocab, pieces[a.ID].Text)
 		vocab[a.Content] = a.ID
+		c.pieces.pieces[a.ID] = addedVocabularyToken(a.Content, a.Special)
 		own = slices.DeleteFunc(own, func(b addedJSON) bool { return b.ID == a.ID })
 	}
 	return own, numbered

@@ -59,9 +59,16 @@ func (t *Tokenizer) checkSpaces() error {
 	if t.bpe.chars {
 		otherSpace = []byte(string(byteRune[' ']))
 	}
-	begins := func(piece []byte) bool { return bytes.HasPrefix(piece, otherSpace) && len(piece) > len(otherSpace) }
-	spaced := func(piece []byte) bool { return len(piece) > 1 && piece[0] == ' ' && piece[1] != ' ' }
-	if slices.ContainsFunc(t.pieces, spaced) || !slices.ContainsFunc(t.pieces, begins) {
+	own, other := 0, 0
+	for _, piece := range t.pieces {
+		switch {
+		case bytes.HasPrefix(piece, otherSpace):
+			other++
+		case bytes.HasPrefix(piece, []byte(" ")):
+			own++
+		}
+	}
+	if other <= own {
 		return nil
 	}
 	return damaged("it loses the spaces of a text, because its vocabulary writes them as %s and its rules do not: copy "+

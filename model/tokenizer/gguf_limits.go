@@ -21,17 +21,21 @@ func (v *Vocabulary) GGUFNotes(source *Tokenizer) (notes []string) {
 	differs := func(text string) bool {
 		return !slices.Equal(source.Encode([]byte(text)), written.Encode([]byte(text)))
 	}
-	var added, spaced, inWords []string
+	var added, spaced, inWords, composed []string
 	for _, t := range v.Tokens {
 		if !t.Type.matched() || t.Text == "" {
 			continue
 		}
 		added = append(added, t.Text)
 		switch {
+		case v.phi3 && strings.TrimLeftFunc(t.Text, unicode.IsSpace) != t.Text: // The token before it may swallow its beginning.
+			spaced = append(spaced, t.Text)
 		case differs("(" + t.Text + ")"), differs("( " + t.Text + " )"), differs("(\n" + t.Text + "\n)"):
 			spaced = append(spaced, t.Text)
 		case differs("x" + t.Text + "x"):
 			inWords = append(inWords, t.Text)
+		case v.NFC && nfc(t.Text) != t.Text && differs(nfc(t.Text)):
+			composed = append(composed, t.Text)
 		}
 	}
 	note := func(tokens []string, format string) {
@@ -42,6 +46,7 @@ func (v *Vocabulary) GGUFNotes(source *Tokenizer) (notes []string) {
 	}
 	note(spaced, "llama.cpp will treat the white space beside the added tokens %s differently from transformers")
 	note(inWords, "llama.cpp will match the added tokens %s inside words, and transformers does not")
+	note(composed, "llama.cpp will match the added tokens %s only where their accents are decomposed")
 	note(overlapping(added), "where the added tokens %s overlap others in a text, llama.cpp will prefer the longer "+
 		"token, and transformers the earlier one")
 	if differs(" x") {

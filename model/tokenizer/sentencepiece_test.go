@@ -117,3 +117,19 @@ func FuzzSentencePiece(f *testing.F) {
 		tok.Decode([]int32{0, 1, 2})
 	})
 }
+
+// Models such as InternLM name reserved pieces in tokenizer_config.json.
+func TestRenamedPiece(t *testing.T) {
+	config := []byte(`{"added_tokens_decoder":{"400":{"content":"<|plugin|>","special":true}}}`)
+	f := folder(800, map[string][]byte{"tokenizer.model": readFile(t, filepath.Join(spmFolder(), "spm.model")), configFile: config})
+	tok, err := f.Tokenizer()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := tok.Encode([]byte("<|plugin|>")); len(got) != 1 || got[0] != 400 {
+		t.Errorf("got the tokens %v, want [400]", got)
+	}
+	if warnings := f.Warnings(); len(warnings) > 0 {
+		t.Errorf("got the warnings %q, want none", warnings)
+	}
+}

@@ -19,6 +19,9 @@ type postJSON struct {
 	Special    map[string]struct {
 		IDs []int64 `json:"ids"`
 	} `json:"special_tokens"`
+	// RobertaProcessing and BertProcessing give the first and the last token as a text and an id.
+	First [2]any `json:"cls"`
+	Last  [2]any `json:"sep"`
 }
 
 // pieceJSON is a piece of a template: a token, or else the text.
@@ -61,6 +64,10 @@ func (c *combined) postEnds(post *postJSON) (e ends) {
 		list = []postJSON{*post}
 	}
 	for _, p := range list {
+		if first, ok := p.First[0].(string); ok {
+			e.first = first
+			e.last, _ = p.Last[0].(string)
+		}
 		n := len(p.Single)
 		if p.Type != "TemplateProcessing" || n < 2 {
 			continue
