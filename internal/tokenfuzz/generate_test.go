@@ -373,7 +373,10 @@ func (c *checkpoint) nameTokens() {
 	if c.chance(0.2, "new pad token") {
 		names["pad_token"] = fresh("[PAD]")
 		if c.chance(0.5, "as an object") {
-			pad := token{Content: "[PAD]", Special: true, LStrip: c.chance(0.3, ""), Normalized: c.chance(0.3, "")}.settings()
+			strips := c.chance(0.3, "")
+			// Unlike SentencePiece, transformers 5 would omit the space after a normalized token.
+			normalized := c.chance(0.3, "") && c.source != piecesFile
+			pad := token{Content: "[PAD]", Special: true, LStrip: strips, Normalized: normalized}.settings()
 			if c.files[specialFile] == nil {
 				pad["__type"] = "AddedToken"
 			}
