@@ -139,6 +139,15 @@ func TestSpaceBesideAddedTokensIsMinor(t *testing.T) {
 	require.False(t, r.TokenizesDifferently())
 }
 
+// Llama 2 puts no second space before a text that begins with one, and its GGUF file does.
+func TestLeadingSpaceIsMinor(t *testing.T) {
+	settings := object{"tokenizer_class": "LlamaTokenizer", "add_prefix_space": true}
+	original := open(t, version{SentencePiece: true, Settings: settings}.Folder(t))
+	m, err := Compare(original, open(t, asGGUF(t, original)))
+	require.NoError(t, err)
+	require.Equal(t, []string{KindSpacing}, kinds(m.Report()))
+}
+
 func TestUnknownPreTokenizerStillHasItsTokensCompared(t *testing.T) {
 	path := asGGUF(t, open(t, version{Swapped: [][2]int{{'e', 'f'}}}.Folder(t)))
 	data, err := os.ReadFile(path)

@@ -38,7 +38,7 @@ const (
 
 	KindBOS      = "bos"      // Another token is named as BOS, but neither model adds it.
 	KindEOS      = "eos"      // Another token is named as EOS, but neither model adds it.
-	KindSpacing  = "spacing"  // Only text beside added tokens is split differently.
+	KindSpacing  = "spacing"  // Only text beside added tokens or after a leading space is split differently.
 	KindTemplate = "template" // A chat template has another source.
 )
 

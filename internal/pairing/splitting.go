@@ -12,9 +12,10 @@ import (
 // has merges where its GGUF file has scores. So two tokenizers are compared by what they do to
 // samples.
 
-// samples have the kinds of text on which pre-tokenizers and normalizers disagree.
+// samples have the kinds of text on which pre-tokenizers and normalizers disagree. None begins with
+// a space, because a checkpoint of SentencePiece's kind and its GGUF file differ there.
 var samples = []string{
-	"Hello", " Hello world", "The history of physics, from 1543 on: naïve theories fell.",
+	"Hello", "Hello world", "The history of physics, from 1543 on: naïve theories fell.",
 	"1234567 89 3.14159 2024-01-31 x86 100,000", "I'm sure they'LL say it's Bob'S, don't you?",
 	"func main() {\n\treturn 42\n}\n", "a  b   c    d\t\te \n\n\n  f\r\ng  ", "end.\n\nNext!\n(one) \"two\" /three/\n",
 	"camelCase HTTPServer snake_case .hidden $5 +1 a=b --flag <b>", "cafe\u0301 ＡＢ ﬁne ½ Ⅻ ²",
@@ -45,6 +46,8 @@ func (t tokenizers) compareSplitting(r *Report) {
 	default:
 		if example := t.firstExample(t.inContext(added)); example != "" {
 			r.add(KindSpacing, "it splits the text beside added tokens differently: %s", example)
+		} else if example := t.firstExample([]string{" Hello world"}); example != "" {
+			r.add(KindSpacing, "it splits a text that begins with a space differently: %s", example)
 		}
 	}
 }
@@ -99,7 +102,7 @@ func (t tokenizers) words() (words []string) {
 	for id := int32(0); int(id) < len(t.original.Tokens); id += step {
 		if t.original.Tokens[id].Type == tokenizer.TokenNormal {
 			word := strings.ToValidUTF8(string(decoder.Decode([]int32{id})), "")
-			words = append(words, word, last+word)
+			words = append(words, strings.TrimLeft(word, " "), strings.TrimLeft(last+word, " "), "x"+word)
 			last = word
 		}
 	}
