@@ -1,7 +1,6 @@
 package evalworker
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -119,11 +118,8 @@ func copyModel(from, to string, sums map[string]string) error {
 		return err
 	}
 	names := strings.NewReplacer(filepath.Base(old[1]), filepath.Base(now[1]), filepath.Base(from), filepath.Base(to))
-	card = []byte(names.Replace(string(card)))
-	if has, _ := os.ReadFile(now[0]); !bytes.Equal(has, card) {
-		if err := durable.Write(now[0], card); err != nil {
-			return err
-		}
+	if err := writer.WriteCard(now[0], []byte(names.Replace(string(card)))); err != nil {
+		return err
 	}
 	err = outfile.Copy(old[1], now[1], sums[filepath.Base(old[1])])
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

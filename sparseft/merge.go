@@ -5,7 +5,8 @@ import "fmt"
 // CheckModel returns an error if the delta was not trained from the model with this digest.
 func (d *Delta) CheckModel(digest string) error {
 	if d.Base != digest {
-		return fmt.Errorf("sparseft: the delta is for the model %.12s, this is %.12s", d.Base, digest)
+		return fmt.Errorf("sparseft: the delta is for the model %.12s, this is %.12s: "+
+			"give the model that it was trained on", d.Base, digest)
 	}
 	return nil
 }

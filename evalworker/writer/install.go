@@ -2,6 +2,7 @@ package writer
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -120,7 +121,11 @@ func NoteSpeed(path, sentence string) error {
 	if err != nil || !export.IsCard(card) {
 		return nil
 	}
-	return durable.Write(path+cardSuffix, export.WithSpeed(card, sentence))
+	noted := export.WithSpeed(card, sentence)
+	if !isEdited(card) {
+		noted = sealed(noted)
+	}
+	return durable.Write(path+cardSuffix, noted)
 }
 
 // checkOwn returns an error if the model would take the place of a GGUF file that no export wrote.
@@ -232,7 +237,14 @@ func checkSources(sources []string, paths ...string) error {
 // they belong, all or none.
 func (in Input) install(path string, card export.Card, made exported) error {
 	if !in.NoCard {
-		if err := durable.Write(Input{Format: in.Format, Out: path}.card(), card.Markdown()); err != nil {
+		staged := Input{Format: in.Format, Out: path}.card()
+		var err error
+		if in.IsFolder() { // A directory has a list of checksums, which protects its edited files.
+			err = durable.Write(staged, card.Markdown())
+		} else {
+			err = cmp.Or(keepEdited(in.card()), WriteCard(staged, card.Markdown()))
+		}
+		if err != nil {
 			return fmt.Errorf("writer: %w", err)
 		}
 	}

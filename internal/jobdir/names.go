@@ -86,6 +86,7 @@ const (
 	Healed      = "healed.json"       // the held-out score, if the training heals a run's point
 	Compared    = "compared-"         // followed by N.json: that point's score after N steps
 
+	BaseModel      = "base-model"          // the model that was trained, if its own path was given to another since
 	TrainingConfig = "finetune-config.txt" // copy of --config, without which the delta cannot be used
 	TrainingInputs = "finetune-inputs"     // copies of a small --text, and of the files of --subnets
 )
@@ -184,6 +185,8 @@ var table = []entry{
 	{name: Delta, in: Training, traits: Replaced | Product},
 	{name: PEFT, in: Training, traits: Replaced | Product, files: modelFiles},
 	{name: TrainingConfig, in: Training, traits: Replaced | Product},
+	{name: BaseModel, in: Training, traits: Product | Local, files: modelFiles},
+	{name: BaseModel + ".gguf", in: Training, traits: Product | Local},
 	{name: TrainingInputs, in: Training, traits: Replaced, files: `text(\.[^.]*)?|(prepared|space|costs)\.json`},
 	{name: Checkpoint, in: Training, traits: Replaced},
 	{name: Healed, in: Training},

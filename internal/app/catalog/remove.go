@@ -21,12 +21,14 @@ import (
 
 // Removed describes a job that was removed.
 type Removed struct {
-	ID     string `json:"run"`
-	Freed  int64  `json:"freed"` // bytes
-	Left   int64  `json:"left"`  // bytes in its directory
-	Kept   []Kept `json:"kept,omitempty"`
-	Folder string `json:"-"`
-	Empty  bool   `json:"-"` // Its directory is gone.
+	ID    string `json:"run"`
+	Freed int64  `json:"freed"` // bytes
+	Left  int64  `json:"left"`  // bytes in its directory
+	Kept  []Kept `json:"kept,omitempty"`
+	// Warning says what a delta that was kept still needs. It is usually empty.
+	Warning string `json:"warning,omitempty"`
+	Folder  string `json:"-"`
+	Empty   bool   `json:"-"` // Its directory is gone.
 }
 
 // Kept is a file or a directory that a clean-up would have removed, but for a reason.
@@ -134,8 +136,26 @@ func (cat *Catalog) removeJob(folder string, all bool, others Needs) (Removed, e
 		return out, err
 	}
 	out.Freed, out.Kept = before+copyBytes-out.Left, r.kept
+	if delta := filepath.Join(folder, jobdir.Delta); kind == Training && Exists(delta) {
+		out.Warning = deltaWarning(delta, own)
+	}
 	out.Empty, err = durable.RemoveIfEmpty(dir)
 	return out, err
+}
+
+// deltaWarning names the model and the bank without which the delta of a removed training is useless.
+func deltaWarning(delta string, needs Needs) string {
+	var paths []string
+	for _, n := range needs {
+		if n.IsBank() || n.What == "model" && !Exists(n.baseModelPath()) {
+			paths = append(paths, n.Path)
+		}
+	}
+	if len(paths) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s can be used only with %s, which clean-ups no longer keep for it; export the delta before "+
+		"you remove or replace them", delta, strings.Join(paths, " and "))
 }
 
 // removal is the removal of the files of one job.

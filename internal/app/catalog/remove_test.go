@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -166,7 +167,41 @@ func TestReplacingAnInput(t *testing.T) {
 
 	require.NoError(t, durable.Write(filepath.Join(reader, jobdir.Result), []byte("{}")))
 	require.NoError(t, cat.CheckReplace("", model))
-	require.Contains(t, said.String(), "the finished training reader needs it as its model")
+	require.Contains(t, said.String(), "the finished training reader needs it as its text")
+}
+
+func TestFinishedTrainingKeepsAReplacedModel(t *testing.T) {
+	for _, name := range []string{"model.gguf", "checkpoint/config.json"} {
+		cat := &Catalog{Data: t.TempDir(), Console: &ui.Console{Stderr: new(bytes.Buffer), Getenv: os.Getenv}}
+		dir := t.TempDir()
+		top, inside, _ := strings.Cut(name, "/")
+		model, file := filepath.Join(dir, top), filepath.Join(dir, name)
+		require.NoError(t, durable.Write(file, []byte("old")))
+		training := addJob(t, cat, "training", jobs.Training{Model: model, Text: jobs.GeneralText})
+		require.NoError(t, durable.Write(filepath.Join(training, jobdir.Result), []byte("{}")))
+
+		require.NoError(t, cat.PreviewReplace("", file))
+		require.Empty(t, BaseModelOf(training, model), "after a dry run")
+		for _, content := range []string{"new", "newer"} {
+			require.NoError(t, cat.CheckReplace("", file))
+			require.NoError(t, durable.Write(file, []byte(content)))
+		}
+		kept, err := os.ReadFile(filepath.Join(BaseModelOf(training, model), inside))
+		require.NoError(t, err)
+		require.Equal(t, "old", string(kept))
+
+		removeAll(t, cat, training)
+		require.NoDirExists(t, training)
+	}
+}
+
+func TestKeptDeltaNamesWhatItNeeds(t *testing.T) {
+	cat, model := &Catalog{Data: t.TempDir()}, filepath.Join(t.TempDir(), "model.gguf")
+	training := addJob(t, cat, "training", jobs.Training{Model: model}, jobdir.Delta)
+	require.NoError(t, cat.RemoveJobs([]string{training}, false, func(r Removed) error {
+		require.Contains(t, r.Warning, "can be used only with "+model)
+		return nil
+	}))
 }
 
 func TestBankThatIsBeingBuiltStays(t *testing.T) {

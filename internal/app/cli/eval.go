@@ -149,6 +149,7 @@ func (s *session) evalOne(cmd *cobra.Command, args []string, c comparing, stdin 
 			c.setDefaultText()
 			s.Say("note    the evaluation text is %s; use --text for your own", c.textName())
 		}
+		c.Model = s.modelFor(c.Model, c.Delta)
 		c.Config, c.Bank = s.configFor(c.Config, c.Delta), s.resolver.FindBank(c.Bank)
 		return s.launcher.WithBank(cmd.Context(), c.Bank, c.Config, func() error {
 			return s.eval(cmd.Context(), c.Input, !c.fixedSeqLen)

@@ -90,6 +90,7 @@ from the run's calibration data.`,
 			case in.Model == "":
 				return fault.Usage("nothing to export: give a run, or a model with --model")
 			}
+			in.Model = s.modelFor(in.Model, in.Delta)
 			in.Config, in.Bank = s.configFor(in.Config, in.Delta), s.resolver.FindBank(in.Bank)
 			return s.launcher.WithBank(cmd.Context(), in.Bank, in.Config, func() error {
 				return s.export(cmd.Context(), in, vocabulary)

@@ -80,6 +80,9 @@ func (s *session) printRemoved(r catalog.Removed) error {
 	for _, kept := range r.Kept {
 		s.Say("%v", kept)
 	}
+	if r.Warning != "" {
+		s.Say("warning %s", r.Warning)
+	}
 	if s.JSON {
 		return s.PrintJSON(r)
 	}

@@ -27,6 +27,21 @@ func (s *session) configFor(config, delta string) string {
 	return config
 }
 
+// modelFor returns the model to use with a delta. If the one that was trained has been replaced since,
+// that is the copy which the training keeps beside the delta.
+func (s *session) modelFor(model, delta string) string {
+	if delta == "" {
+		return model
+	}
+	for _, dir := range []string{delta, filepath.Dir(delta)} {
+		if own := catalog.BaseModelOf(dir, model); own != "" {
+			s.Say("note    %s may have been replaced since the training, so the training's copy is used: %s", model, own)
+			return own
+		}
+	}
+	return model
+}
+
 // restoreBank builds the levels again that a training's bank has lost, before the training goes on.
 func (s *session) restoreBank(ctx context.Context, p resolve.TrainingPlan) error {
 	job := p.Job.WithCopies(p.Folder)

@@ -103,7 +103,7 @@ func (rs *Resolver) PlanRun(ctx context.Context, r RunRequest) (p RunPlan, err e
 	if err := cmp.Or(checkNamed(r.named, p.Job), rs.checkMachine(p)); err != nil {
 		return p, err
 	}
-	if err := rs.checkReplaced(p); err != nil || r.Dry && rs.Ahead != nil {
+	if err := rs.checkReplaced(p, r.Dry); err != nil || r.Dry && rs.Ahead != nil {
 		return p, err
 	}
 	if err := MissingModel(p.Job); err != nil || p.Exists {

@@ -11,7 +11,11 @@ import (
 
 // checkReplaced returns an error if a run would replace a file that an unfinished job needs. A run
 // that goes on replaces its files by better ones, and any run renews the copy that --out names.
-func (rs *Resolver) checkReplaced(p RunPlan) error {
+func (rs *Resolver) checkReplaced(p RunPlan, dry bool) error {
+	check := rs.Catalog.CheckReplace
+	if dry {
+		check = rs.Catalog.PreviewReplace
+	}
 	var own, named []string
 	for _, f := range p.Job.Files() {
 		own = append(own, filepath.Join(p.Folder, f.Name))
@@ -21,7 +25,7 @@ func (rs *Resolver) checkReplaced(p RunPlan) error {
 	}
 	if !p.keepsFiles() {
 		refined := []string{filepath.Join(p.Folder, jobdir.Refined)}
-		return rs.Catalog.CheckReplace(p.Folder, slices.Concat(own, named, refined)...)
+		return check(p.Folder, slices.Concat(own, named, refined)...)
 	}
 	if len(named) == 0 {
 		return nil
@@ -30,7 +34,7 @@ func (rs *Resolver) checkReplaced(p RunPlan) error {
 	named = slices.DeleteFunc(named, func(path string) bool {
 		return len(needs.Of(path)) == 0 || !catalog.DiffersFrom(path, own)
 	})
-	return rs.Catalog.CheckReplace(p.Folder, named...)
+	return check(p.Folder, named...)
 }
 
 // keepsFiles reports whether the run already has the files that are asked of it.

@@ -77,23 +77,23 @@ func (pr *Printer) PrintTraining(p resolve.TrainingPlan, b *launch.Backend) erro
 	}
 	pr.Printf("folder  %s\n", p.Folder)
 	pr.printURL(b, page)
-	model := " --model " + p.Job.Model
+	model := " --model " + jobs.ShellWord(p.Job.Model)
 	config := p.Job.WithCopies(p.Folder).Config
 	if config != "" {
-		model += " --config " + config
+		model += " --config " + jobs.ShellWord(config)
 	}
 	if p.Job.Bank != "" {
-		model += " --bank " + p.Job.Bank
+		model += " --bank " + jobs.ShellWord(p.Job.Bank)
 	}
 	pr.Printf("\nnext\n")
 	text := fmt.Sprintf(" --part %s --seq-len %d", jobs.PartHeldOut, p.Job.SeqLen)
 	if p.Job.Text != "" {
-		text = " --text " + p.Job.Text + text
+		text = " --text " + jobs.ShellWord(p.Job.Text) + text
 	}
 	if n := p.Job.MaxWindows; n > 0 {
 		text += fmt.Sprintf(" --max-seqs %d", n/4)
 	}
-	pr.Printf("  paretopress eval%s%s --delta %s\n", model, text, r.Delta)
+	pr.Printf("  paretopress eval%s%s --delta %s\n", model, text, jobs.ShellWord(r.Delta))
 	if r.Beside > 0 {
 		model += " --simulated"
 	}
@@ -101,7 +101,8 @@ func (pr *Printer) PrintTraining(p resolve.TrainingPlan, b *launch.Backend) erro
 	if ggmlLevels(config) { // which folders do not store
 		format, out = "gguf", "model.gguf"
 	}
-	pr.Printf("  paretopress export%s --delta %s --format %s --out %s\n", model, r.Delta, format, filepath.Join(p.Folder, out))
+	pr.Printf("  paretopress export%s --delta %s --format %s --out %s\n", model, jobs.ShellWord(r.Delta), format,
+		jobs.ShellWord(filepath.Join(p.Folder, out)))
 	return nil
 }
 
