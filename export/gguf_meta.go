@@ -137,10 +137,7 @@ func (f *file) convertKeys(ck *model.Checkpoint, name string) error {
 	for _, note := range ck.GGUFTokenizerNotes() {
 		f.warnings = append(f.warnings, note+".")
 	}
-	for _, id := range g.WriteEnds(&f.meta, v) {
-		f.warnings = append(f.warnings, fmt.Sprintf("llama.cpp may keep generating after the end token %s (%d), since its three keys for end "+
-			"tokens are taken: put the tokens that matter first in eos_token_id of %s, and export again.", v.Tokens[id].Text, id, model.GenerationFile))
-	}
+	g.WriteEnds(&f.meta, v)
 	return nil
 }
 

@@ -64,17 +64,17 @@ func (c *Checkpoint) tokenizerWarnings() []string {
 	if c.findings.warnings == nil || c.open() != nil {
 		return nil
 	}
-	return c.findings.warnings()
+	return slices.Concat(c.findings.warnings(), c.endWarnings())
 }
 
 // GGUFTokenizerNotes describes the texts that llama.cpp encodes differently from this Hugging Face
-// checkpoint when it runs a GGUF file of it: see [tokenizer.Vocabulary.GGUFNotes]. There are none if
-// the model is a GGUF file.
+// checkpoint when it runs a GGUF file of it (see [tokenizer.Vocabulary.GGUFNotes]), and the end
+// tokens at which it does not stop. There are none if the model is a GGUF file.
 func (c *Checkpoint) GGUFTokenizerNotes() []string {
 	if c.findings.ggufNotes == nil {
 		return nil
 	}
-	return slices.Clone(c.findings.ggufNotes())
+	return slices.Concat(c.findings.ggufNotes(), c.endNotes())
 }
 
 // TokenizerCorrections returns the files that a checkpoint made from this one needs beside or in

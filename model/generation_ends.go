@@ -1,7 +1,9 @@
 package model
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/paretopress/paretopress/model/gguf"
 	"github.com/paretopress/paretopress/model/tokenizer"
@@ -81,4 +83,39 @@ func (g Generation) WriteEnds(m *gguf.Metadata, v *tokenizer.Vocabulary) (left [
 		m.Set(keyEnds, all)
 	}
 	return left
+}
+
+// endNotes names the end tokens for which a GGUF file has no key left.
+func (c *Checkpoint) endNotes() (notes []string) {
+	g, err := c.Generation()
+	if err != nil {
+		return nil
+	}
+	v, _ := c.Vocabulary() // Generation has read it.
+	for _, id := range g.WriteEnds(new(gguf.Metadata), v) {
+		notes = append(notes, fmt.Sprintf("llama.cpp may keep generating after the end token %s (%d), since its three "+
+			"keys for end tokens are taken: put the tokens that matter first in eos_token_id of %s, and export again",
+			v.Tokens[id].Text, id, GenerationFile))
+	}
+	return notes
+}
+
+// endWarnings reports an end token with which the chat template ends a turn, but at which
+// transformers does not stop. That happens when a fine-tune changes only the tokenizer.
+func (c *Checkpoint) endWarnings() []string {
+	members, _ := c.members(GenerationFile) // Warnings reports the error.
+	ends := numbers(members["eos_token_id"])
+	if ends == nil {
+		return nil
+	}
+	v, err := c.Vocabulary()
+	if err != nil || v.EOS < 0 || slices.Contains(ends, v.EOS) {
+		return nil
+	}
+	end := v.Tokens[v.EOS].Text
+	if !strings.Contains(v.ChatTemplate, end) && !strings.Contains(v.ChatTemplate, "eos_token") {
+		return nil
+	}
+	return []string{fmt.Sprintf("the tokenizer's end token %q (%d) is missing from eos_token_id in %s; a GGUF file "+
+		"stops there, but transformers does not until you add it", end, v.EOS, GenerationFile)}
 }

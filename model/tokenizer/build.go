@@ -3,6 +3,7 @@ package tokenizer
 import (
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/paretopress/paretopress/internal/fault"
 )
@@ -76,6 +77,12 @@ func (s *tokenizerSpec) buildBytes(t *Tokenizer) {
 			t.bpe.ids[string(b)] = int32(id)
 		}
 		t.pieces[id] = b
+	}
+	for _, a := range s.added {
+		// An added word such as "café" is plain text, although all its letters are in the alphabet.
+		if piece := t.pieces[a.id]; len(piece) > 1 && !utf8.Valid(piece) {
+			t.pieces[a.id] = []byte(a.text)
+		}
 	}
 	for b, r := range byteRune {
 		t.bpe.bytes[b] = s.id(string(r))

@@ -77,6 +77,10 @@ func (c *combined) readSettings() (err error) {
 	}
 	c.config, err = c.settings(configFile)
 	c.class = c.chooseClass()
+	if split, _ := c.config.flag("split_special_tokens"); split {
+		c.warn("split_special_tokens in %s is ignored, because chat templates need their special tokens and GGUF "+
+			"has no such setting: transformers reads those tokens as ordinary text unless you remove it", configFile)
+	}
 	return err
 }
 

@@ -52,6 +52,7 @@ func TestFolderWarnings(t *testing.T) {
 		{"one first token", postBOS, nil, "post-processor", false},
 		{"an image token without a row", "null", map[string]string{configFile: rowless + `}`}, "<image>", false},
 		{"a template's token without a row", "null", map[string]string{configFile: rowless + `,"chat_template":"<image>"}`}, "<image>", true},
+		{"split special tokens", "null", map[string]string{configFile: `{"split_special_tokens":true}`}, "split_special_tokens", true},
 		{"other pieces", "null", map[string]string{piecesFile: string(tinyPieces())}, "different vocabularies", true},
 	} {
 		warnings := tinyFolder(4, test.post, test.files).Warnings()
@@ -70,6 +71,32 @@ func TestBrokenOlderFileCountsOnlyIfItIsRead(t *testing.T) {
 	files[configFile] = `{"added_tokens_decoder":{"3":{"content":"<s>"}}}`
 	if _, err := tinyFolder(4, "null", files).Tokenizer(); err != nil {
 		t.Errorf("with added_tokens_decoder: got %v, want no error", err)
+	}
+}
+
+func TestAddedWordDecodesAsItIsWritten(t *testing.T) {
+	tok, err := tinyFolder(5, "null", map[string]string{addedFile: `{"café":4}`}).Tokenizer()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := string(tok.Decode(tok.Encode([]byte("café")))); got != "café" {
+		t.Errorf("got %q, want café", got)
+	}
+}
+
+func TestTemplateGetsOtherSpecialTokens(t *testing.T) {
+	const definition = `{% set eot_token = "<s>" %}` + "\n"
+	const template = "{{ eos_token }}{{ eot_token }}{{ my_pad_token }}"
+	// A checkpoint that was exported from a GGUF file has the definition already.
+	for _, given := range []string{template, definition + template} {
+		files := map[string]string{configFile: `{"eos_token":"<s>","eot_token":"<s>","pad_token":"<s>"}`, templateFile: given}
+		v, err := tinyFolder(4, "null", files).Vocabulary()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if v.ChatTemplate != definition+template {
+			t.Errorf("got %q, want %q", v.ChatTemplate, definition+template)
+		}
 	}
 }
 

@@ -30,7 +30,10 @@ func (c *combined) vocabulary() (*Vocabulary, error) {
 		return nil, err
 	}
 	c.setSpecialTokens(v)
-	v.ChatTemplate, v.ChatTemplates = c.templates.ChatTemplate, c.templates.ChatTemplates
+	v.ChatTemplate = c.defineTokens(c.templates.ChatTemplate)
+	for name, template := range c.templates.ChatTemplates {
+		v.addTemplate(name, c.defineTokens(template))
+	}
 	v.unusable = c.unusable
 	return v, v.complete(c.Rows)
 }

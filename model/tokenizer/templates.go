@@ -2,7 +2,11 @@ package tokenizer
 
 import (
 	"encoding/json"
+	"fmt"
+	"maps"
 	"path"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/paretopress/paretopress/internal/fault"
@@ -97,6 +101,23 @@ func (c *combined) readTemplateMember(file string) (templates, error) {
 	}
 	return t, nil
 }
+
+// defineTokens puts a definition before a template for each special token that it uses by its key,
+// such as pad_token. transformers gives a template all of them, and llama.cpp only BOS and EOS.
+func (c *combined) defineTokens(template string) string {
+	for _, key := range slices.Sorted(maps.Keys(c.names)) {
+		definition := fmt.Sprintf("{%% set %s = %q %%}\n", key, c.names[key])
+		if key == "bos_token" || key == "eos_token" || strings.Contains(template, definition) {
+			continue
+		}
+		if slices.Contains(identifier.FindAllString(template, -1), key) {
+			template = definition + template
+		}
+	}
+	return template
+}
+
+var identifier = regexp.MustCompile(`[A-Za-z_]\w*`)
 
 // mention reports whether any of the templates contains a text.
 func (t *templates) mention(text string) bool {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/paretopress/paretopress/evalworker/price"
+	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/app/ui"
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/filecheck"
@@ -51,7 +52,7 @@ func CheckSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on 
 		on.fitMemory(job, ck)
 		return on
 	}
-	whole, sizes := ck.FileBytes(), job.Files()
+	whole, sizes := exportedBytes(job, ck), job.Files()
 	for _, f := range sizes {
 		size, err := search.ParseSize(f.Size)
 		if err != nil { // bits a weight, which are checked
@@ -65,6 +66,22 @@ func CheckSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on 
 	}
 	on.fit(job, sizes, whole)
 	return on
+}
+
+// exportedBytes returns the size that a model takes as it is, or that export gives it in the job's
+// format if that is larger. Export stores the weights of a quantized checkpoint in 16 bits.
+func exportedBytes(job jobs.Run, ck *model.Checkpoint) int64 {
+	if ck.Quantization() == "" || ck.GGUFPath() != "" {
+		return ck.FileBytes()
+	}
+	bytes := 2 * ck.Config().Parameters()
+	if sizes, err := export.GGUFBytes(ck, nil, export.GGUFOptions{}); err == nil && job.Deployable == jobs.DeployableGGUF {
+		bytes = sizes.Fixed
+		for _, unit := range sizes.Units() {
+			bytes += sizes.Assigned(unit)
+		}
+	}
+	return max(bytes, ck.FileBytes())
 }
 
 // Note adds a remark.

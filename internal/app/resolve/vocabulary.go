@@ -56,6 +56,14 @@ func (rs *Resolver) selectTokens(ctx context.Context, job jobs.Run, keepAdded bo
 	if err != nil {
 		return cut, err
 	}
+	// Every command fails on such a tokenizer, so leaving out the flag would not help.
+	v, err := ck.Vocabulary()
+	if err != nil && ck.GGUFPath() == "" {
+		return cut, err
+	}
+	if err == nil && v.Check() != nil {
+		return cut, v.Check()
+	}
 	wish := prune.Vocabulary{Languages: job.Languages, KeepAdded: keepAdded}
 	if wish.Sample, err = text.Tokens(ck); err == nil {
 		cut, err = wish.Select(ck)

@@ -47,6 +47,10 @@ func (pr *Printer) PrintCheck(r filecheck.Report, answers bool) {
 	var said []string
 	for _, f := range r.Files {
 		for _, note := range f.Notes {
+			lacks := func(other filecheck.CheckedFile) bool { return other.Ran() && !slices.Contains(other.Notes, note) }
+			if slices.ContainsFunc(r.Files, lacks) {
+				note = f.Path + ": " + note
+			}
 			if !slices.Contains(said, note) { // most are about the original
 				pr.Printf("note    %s\n", note)
 				said = append(said, note)
