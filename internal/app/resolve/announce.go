@@ -48,11 +48,6 @@ func (rs *Resolver) announce(ctx context.Context, p RunPlan) error {
 		rs.Say("note    this run replaces %s; the current file remains available in %s", p.named, other)
 	}
 	rs.SayTemplate(p.Job, ck)
-	if p.Job.Deployable == jobs.DeployableGGUF {
-		for _, note := range ck.GGUFTokenizerNotes() {
-			rs.Say("warning %s", note)
-		}
-	}
 	rs.SayImportance(p.Job, ck)
 	if p.Job.Model == jobs.Builtin { // Its runs are too short to need a forecast.
 		return nil

@@ -45,6 +45,11 @@ func CheckSizes(job jobs.Run, ck *model.Checkpoint, searched *search.Space) (on 
 		on.Note("note    the model's vision encoder is left out; llama.cpp loads it from an mmproj file, " +
 			"which convert_hf_to_gguf.py --mmproj writes")
 	}
+	if job.Deployable == jobs.DeployableGGUF {
+		for _, note := range ck.GGUFTokenizerNotes() {
+			on.Note("warning %s", note)
+		}
+	}
 	on.noteVocabulary(job, ck)
 	largest := searched.Bytes(make(search.Candidate, len(searched.Units)))
 	if job.Memory != "" {
