@@ -73,6 +73,56 @@ func TestGGMLBits(t *testing.T) {
 	})
 }
 
+// TestCodebookBits holds the levels that a run builds of the types with a codebook, with the full
+// and with the brief search for scales. Stored runs resume only if these stay the same.
+func TestCodebookBits(t *testing.T) {
+	want := map[packed.GGMLType][2]string{
+		packed.IQ1M:   {"83a4a3cd2a1c358d", "83a4a3cd2a1c358d"},
+		packed.IQ1S:   {"4eba29137b1bb04e", "4eba29137b1bb04e"},
+		packed.IQ2S:   {"26ab6cdc82b055d7", "e717107781e21ca5"},
+		packed.IQ2XS:  {"4c3203df78175b8f", "0574fe49ba5773ba"},
+		packed.IQ2XXS: {"a059a1fcff521b02", "efd9ee0097a5103c"},
+		packed.IQ3S:   {"67ed11d5cc6da0db", "ef655740618289b2"},
+		packed.IQ3XXS: {"a0257c6f34f10bb0", "7e6b2f380390c3cc"},
+	}
+	eachCodebook(t, func(t *testing.T, typ packed.GGMLType, _ *packed.GGMLCodebook) {
+		for i, brief := range []bool{false, true} {
+			got := obstest.Digest(t, obs.SecondEdition, 512, func(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix, error) {
+				f.Brief = brief
+				return parseAndBuild("cd-"+typ.String(), awkwardRows(w, cols), rows-5, cols, f)
+			})
+			if got != want[typ][i] {
+				t.Errorf("brief search %v: %s, want %s", brief, got, want[typ][i])
+			}
+		}
+	})
+}
+
+// awkwardRows gives the first rows of a matrix the shapes that a search for scales treats specially,
+// and makes the others bell-shaped. It drops the last 5 rows, so that the last panel is not full.
+func awkwardRows(w []float32, cols int) []float32 {
+	w = w[:len(w)-5*cols]
+	for i, x := range w {
+		switch row, col := i/cols, i%cols; {
+		case row == 0, row == 1 && col < superSize, row == 2 && col/32%3 == 0, row == 3 && col%5 != 0:
+			w[i] = 0
+		case row == 4: // All weights have nearly the same size.
+			w[i] = float32(1-col%3%2*2) + x
+		case row == 5: // Many points are equally near.
+			w[i] = float32(int(x * 16))
+		case row == 6: // The scale is subnormal.
+			w[i] = x / (1 << 10)
+		case row == 7: // The scale underflows.
+			w[i] = x / (1 << 30)
+		case row == 8 && col%100 == 0:
+			w[i] = 500 * x
+		case row > 12:
+			w[i] = x * max(x, -x)
+		}
+	}
+	return w
+}
+
 // TestOtherBits does the same for levels with grids of their own.
 func TestOtherBits(t *testing.T) {
 	for _, c := range []struct {
