@@ -14,6 +14,8 @@ import (
 type vectorDescent struct {
 	*codebookQuantizer
 	panelState
+
+	deltas []float32 // the changes of e in the current columns, [columns][32]
 }
 
 // descendVectors rounds a matrix to blocks of a ggml type that has a codebook, in the given number
@@ -34,7 +36,8 @@ func descendVectors(t packed.GGMLType, w []float32, rows, cols int, f *obs.Facto
 	for j, h := range d.diagonal {
 		q.importance[j] = float64(h)
 	}
-	v := vectorDescent{q, panelState{descent: &d, r: make([]float32, superSize*width), work: make([]float32, 4*superSize*width)}}
+	v := vectorDescent{codebookQuantizer: q, deltas: make([]float32, superSize*width)}
+	v.panelState = panelState{descent: &d, r: make([]float32, superSize*width), work: make([]float32, 4*superSize*width)}
 	for range passes {
 		for v.first = 0; v.first < cols; v.first += superSize {
 			for v.panel = range d.w.Panels() {
@@ -72,10 +75,7 @@ func (v *vectorDescent) improve() {
 				}
 			})
 		}
-		for i := range v.height() {
-			v.recode(i, c)
-		}
-		v.decode(c, c+octet)
+		v.recode(c)
 	}
 }
 
@@ -88,61 +88,103 @@ func (v *vectorDescent) refit(c1, c2 int, f func(b *packed.CodebookBlock, e *qua
 		stored[i] = w[i] - e[i]
 	}
 	all := v.errors(c1, c2, stored, nil)
-	for i := range v.height() {
-		if b := v.block(v.panel*width+i, c1); b.Scale != 0 {
-			f(b, &all[i])
-		}
-	}
-	v.decode(c1, c2)
-}
-
-// decode computes e of the columns [c1, c2) again, after a change of blocks, and r of these and
-// later columns with it.
-func (v *vectorDescent) decode(c1, c2 int) {
-	delta := v.work[:(c2-c1)*width]
-	clear(delta)
 	var values [octet]float32
-	for c := c1; c < c2; c += octet {
-		w, e := v.columns(v.w, v.panel, c, c+octet), v.columns(v.e, v.panel, c, c+octet)
-		for i := range v.height() {
-			v.scales.book.Octet(&values, v.block(v.panel*width+i, c), c%superSize/octet)
-			for j, x := range values {
-				now := w[j*width+i] - x
-				delta[(c-c1+j)*width+i], e[j*width+i] = now-e[j*width+i], now
-			}
+	for i := range v.height() {
+		b := v.block(v.panel*width+i, c1)
+		if b.Scale == 0 {
+			continue
+		}
+		scale, integers := b.Scale, b.Scales
+		f(b, &all[i])
+		if b.Scale == scale && b.Scales == integers {
+			continue
+		}
+		for c := c1; c < c2; c += octet {
+			v.scales.book.Octet(&values, b, c%superSize/octet)
+			v.store(&values, i, c, c1)
 		}
 	}
-	v.change(delta, c1, c2, c1, v.first+superSize)
+	v.feed(c1, c2)
 }
 
-// recode chooses the codes of 8 weights again, from column c on in row i of the panel: near to what
-// would be best for each of them alone. The old codes stay if these are not better together.
-func (v *vectorDescent) recode(i, c int) {
-	b, at := v.block(v.panel*width+i, c), c%superSize/octet
-	if b.Scale == 0 {
-		return
+// store updates e for new stored values of 8 weights, from column c on in row i of the panel. The
+// current columns begin at c1.
+func (v *vectorDescent) store(values *[octet]float32, i, c, c1 int) {
+	w, e := v.columns(v.w, v.panel, c, c+octet), v.columns(v.e, v.panel, c, c+octet)
+	deltas := v.deltas[(c-c1)*width:]
+	for j, x := range values {
+		at := j*width + i
+		now := w[at] - x
+		deltas[at], e[at] = now-e[at], now
 	}
-	old := *b
-	var gradient, target [octet]float64
-	var from, to [octet]float32
-	v.scales.book.Octet(&from, b, at)
-	r, e := v.r[(c-v.first)*width:], v.columns(v.e, v.panel, c, c+octet)
-	for j := range gradient {
-		gradient[j] = float64(r[j*width+i]) + float64(float64(v.damping)*float64(e[j*width+i]))
-		target[j] = float64(from[j]) + gradient[j]/float64(v.diagonal[c+j])
-	}
-	v.round(b, at, target[:], c)
-	v.scales.book.Octet(&to, b, at)
-	change := 0.0
-	for j := range to {
-		d := float64(to[j] - from[j])
-		sum := float64(float64(v.damping)*d) - float64(2*gradient[j])
-		for k, h := range v.gram[(c+j)*v.cols+c:][:octet] {
-			sum += float64(float64(h) * float64(to[k]-from[k]))
+}
+
+// feed updates r of the columns [c1, c2) and of the later ones in the block for what was stored.
+func (v *vectorDescent) feed(c1, c2 int) {
+	v.change(v.deltas, c1, c2, c1, v.first+superSize)
+	clear(v.deltas[:(c2-c1)*width])
+}
+
+// octetCodes is what a block stores for 8 weights.
+type octetCodes struct {
+	first, last uint16 // They are the same code if a point has 8 coordinates.
+	signs       uint8
+}
+
+// recode chooses the codes of 8 weights again, from column c on in each row of the panel: near to
+// what would be best for each of them alone. The old codes stay if these are not better together.
+func (v *vectorDescent) recode(c int) {
+	book, row, at := v.scales.book, v.panel*width, c%superSize/octet
+	first, last := at*octet/book.Dim, (at+1)*octet/book.Dim-1 // the indices of the codes
+	r, e := v.r[(c-v.first)*width:][:octet*width], v.columns(v.e, v.panel, c, c+octet)
+	damping, diagonal := float64(v.damping), (*[octet]float64)(v.importance[c:])
+	var old [width]octetCodes
+	var gradients [width][octet]float64
+	for i := range v.height() {
+		b, from, target := v.block(row+i, c), &v.values[i], (*[octet]float64)(v.x[i*octet:])
+		old[i] = octetCodes{b.Codes[first], b.Codes[last], b.Signs[at]}
+		book.Octet(from, b, at)
+		for j := range target {
+			gradient := float64(r[j*width+i]) + float64(damping*float64(e[j*width+i]))
+			gradients[i][j], target[j] = gradient, float64(from[j])+gradient/diagonal[j]
 		}
-		change += float64(d * sum)
 	}
-	if !(change < 0) {
-		*b = old
+	v.round(v.panelParts(row, v.height(), c, octet))
+	var gram [octet][octet]float64
+	for j := range gram {
+		for k, h := range v.gram[(c+j)*v.cols+c:][:octet] {
+			gram[j][k] = float64(h)
+		}
 	}
+	var to [octet]float32
+	for i := range v.height() {
+		b := v.block(row+i, c)
+		if old[i] == (octetCodes{b.Codes[first], b.Codes[last], b.Signs[at]}) {
+			continue
+		}
+		book.Octet(&to, b, at)
+		if errorChange(&v.values[i], &to, &gradients[i], &gram, damping) < 0 {
+			v.store(&to, i, c, c)
+		} else {
+			b.Codes[first], b.Codes[last], b.Signs[at] = old[i].first, old[i].last, old[i].signs
+		}
+	}
+	v.feed(c, c+octet)
+}
+
+// errorChange returns the change of a row's error when 8 of its stored weights change.
+func errorChange(from, to *[octet]float32, gradient *[octet]float64, gram *[octet][octet]float64, damping float64) float64 {
+	var d [octet]float64
+	for j := range d {
+		d[j] = float64(to[j] - from[j])
+	}
+	change := 0.0
+	for j := range d {
+		sum := float64(damping*d[j]) - float64(2*gradient[j])
+		for k := range d {
+			sum += float64(gram[j][k] * d[k])
+		}
+		change += float64(d[j] * sum)
+	}
+	return change
 }

@@ -1,6 +1,8 @@
 package quant
 
 import (
+	"slices"
+
 	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/obs"
 	"github.com/paretopress/paretopress/internal/packed"
@@ -24,13 +26,16 @@ type codebookQuantizer struct {
 	blocks []packed.CodebookBlock // of all rows
 	values [width][octet]float32  // decoded values of the current 8 columns of a panel
 
-	x [superSize]float64 // the current weights
+	x     [width * 32]float64 // the current weights: a block, or a sub-block of each row of a panel
+	parts []blockPart         // the current sub-blocks or octets
 }
 
 // newVectors returns the quantizer for a rows x cols matrix and the given importances of columns.
 func newVectors(t packed.GGMLType, rows, cols int, importance []float64, brief bool) *codebookQuantizer {
-	return &codebookQuantizer{typ: t, scales: &codebookScales{codebookIndex: codebookPoints(t), brief: brief && t.Codebook().Offset == 0}, rows: rows, cols: cols,
-		importance: importance, data: make([]byte, t.Bytes(rows, cols))}
+	scales := &codebookScales{brief: brief && t.Codebook().Offset == 0}
+	scales.codebookIndex = codebookPoints(t)
+	return &codebookQuantizer{typ: t, scales: scales, rows: rows, cols: cols, importance: importance,
+		data: make([]byte, t.Bytes(rows, cols))}
 }
 
 // rtn rounds each block separately.
@@ -43,12 +48,8 @@ func (q *codebookQuantizer) rtn(w []float32) {
 				q.x[i] = float64(v)
 			}
 			q.choose(&b, row, first)
-			for s := range superSize / q.scales.book.Sub {
-				q.rechoose(&b, s, q.scales.part(q.x[:], s), first)
-			}
-			for i := range superSize / octet {
-				q.round(&b, i, q.x[i*octet:], first+i*octet)
-			}
+			q.scales.rechoose(q.split(&b, first, q.scales.book.Sub))
+			q.round(q.split(&b, first, octet))
 			q.scales.book.Pack(q.data[at/superSize*q.typ.BlockBytes():], &b)
 		}
 	}
@@ -57,54 +58,69 @@ func (q *codebookQuantizer) rtn(w []float32) {
 // choose chooses the scales of a block for the weights in q.x, which start at column first of a
 // row.
 func (q *codebookQuantizer) choose(b *packed.CodebookBlock, row, first int) {
-	if !q.scales.choose(b, q.x[:], q.importance[first:first+superSize]) && q.err == nil {
+	if !q.scales.choose(b, q.x[:superSize], q.importance[first:first+superSize]) && q.err == nil {
 		q.err = scaleTooLarge(row, first, superSize)
 	}
 }
 
-// rechoose chooses the integer of a sub-block again, for the weights x in a block that starts at
-// column first, and the offset that they share.
-func (q *codebookQuantizer) rechoose(b *packed.CodebookBlock, s int, x []float64, first int) {
-	p := q.scales
-	if b.Scale == 0 {
-		return
+// split returns the parts of n weights of the block in q.x, which starts at column first. A block
+// whose scale is 0 has no codes to choose, so it has no parts.
+func (q *codebookQuantizer) split(b *packed.CodebookBlock, first, n int) []blockPart {
+	q.parts = q.parts[:0]
+	for i := 0; i*n < superSize && b.Scale != 0; i++ {
+		q.parts = append(q.parts, blockPart{b, i, q.x[i*n:][:n], q.importance[first+i*n:][:n]})
 	}
-	v := p.part(q.importance[first:], s)
-	if !p.brief {
-		p.rechoose(b, s, x, v)
-	}
-	if p.book.OffsetSpan == len(x) {
-		_, subtract := p.roundSpan(x, v, p.scaleOf(b.Scale, int(b.Scales[s])))
-		for i := range len(x) / octet {
-			b.Signs[s*len(x)/octet+i] = subtract
-		}
-	}
+	return q.parts
 }
 
-// round sets the codes of the i-th 8 weights of a block, x, which start at column col.
-func (q *codebookQuantizer) round(b *packed.CodebookBlock, i int, x []float64, col int) {
-	p := q.scales
-	if b.Scale == 0 {
-		return
+// panelParts returns the parts of n weights, from column first on, of some rows of a panel. Their
+// weights are in q.x, one row after the other. It leaves out blocks whose scale is 0.
+func (q *codebookQuantizer) panelParts(row, rows, first, n int) []blockPart {
+	q.parts = slices.Grow(q.parts[:0], rows)
+	index, v := first%superSize/n, q.importance[first:][:n]
+	for i := range rows {
+		if b := q.block(row+i, first); b.Scale != 0 {
+			q.parts = q.parts[:len(q.parts)+1]
+			part := &q.parts[len(q.parts)-1]
+			part.block, part.index, part.x, part.v = b, index, q.x[i*n:][:n], v
+		}
 	}
-	x, v := x[:octet], q.importance[col:]
-	// Older Intel CPUs divide 32-bit integers faster than 64-bit ones.
-	scale := p.scaleOf(b.Scale, int(b.Scales[uint32(i*octet)/uint32(p.book.Sub)]))
-	if p.book.OffsetSpan == octet {
-		_, b.Signs[i] = p.roundSpan(x, v, scale)
+	return q.parts
+}
+
+// round sets the codes and signs of octets.
+func (q *codebookQuantizer) round(octets []blockPart) {
+	p, book := q.scales, q.scales.book
+	ownOffset := book.OffsetSpan == octet
+	for i := range octets {
+		o := &octets[i]
+		// Older Intel CPUs divide 32-bit integers faster than 64-bit ones.
+		scale := p.scaleOf(o.block.Scale, int(o.block.Scales[uint32(o.index*octet)/uint32(book.Sub)]))
+		if book.Offset == 0 || ownOffset {
+			p.add(o.x, o.v, scale)
+		} else {
+			p.addWithOffset(o.x, o.v, scale, float64(book.Offset)*float64(1-2*int(o.block.Signs[o.index])))
+		}
 	}
-	offset := float64(p.book.Offset)
-	if offset != 0 && b.Signs[i] != 0 {
-		offset = -offset
-	}
-	c := p.nearest((*[octet]float64)(x), (*[octet]float64)(v), scale, offset)
-	if p.book.Dim == 4 {
-		b.Codes[2*i], b.Codes[2*i+1] = c.first, c.second
-	} else {
-		b.Codes[i] = c.first
-	}
-	if offset == 0 {
-		b.Signs[i] = c.signs
+	p.search()
+	for i := range octets {
+		b, at := octets[i].block, octets[i].index
+		var found *kernel.Octet
+		if ownOffset {
+			both := p.next(2)
+			b.Signs[at] = better(both[0].Rounding, both[1].Rounding, both[0].Scale)
+			found = &both[b.Signs[at]]
+		} else {
+			found = &p.next(1)[0]
+		}
+		if book.Dim == 4 {
+			b.Codes[2*at], b.Codes[2*at+1] = found.Codes[0], found.Codes[1]
+		} else {
+			b.Codes[at] = found.Codes[0]
+		}
+		if book.Offset == 0 {
+			b.Signs[at] = found.Signs
+		}
 	}
 }
 
@@ -136,7 +152,7 @@ func (q *codebookQuantizer) block(row, col int) *packed.CodebookBlock {
 // Begin chooses the scales of a block of columns for every row.
 func (q *codebookQuantizer) Begin(w *kernel.Panels, first, _ int) {
 	for row := range q.rows {
-		gather(q.x[:], w, row, first)
+		gather(q.x[:superSize], w, row, first)
 		q.choose(q.block(row, first), row, first)
 	}
 }
@@ -150,16 +166,18 @@ func (q *codebookQuantizer) BeginPart(w *kernel.Panels, row, n, first, _ int) {
 	if q.err != nil {
 		return
 	}
-	at, sub := first%superSize, q.scales.book.Sub
-	for i := range n {
-		b := q.block(row+i, first)
-		if at%sub == 0 {
-			gather(q.x[:sub], w, row+i, first)
-			q.rechoose(b, at/sub, q.x[:sub], first-at)
+	if sub := q.scales.book.Sub; first%sub == 0 {
+		for i := range n {
+			gather(q.x[i*sub:][:sub], w, row+i, first)
 		}
-		gather(q.x[:octet], w, row+i, first)
-		q.round(b, at/octet, q.x[:], first)
-		q.scales.book.Octet(&q.values[i], b, at/octet)
+		q.scales.rechoose(q.panelParts(row, n, first, sub))
+	}
+	for i := range n {
+		gather(q.x[i*octet:][:octet], w, row+i, first)
+	}
+	q.round(q.panelParts(row, n, first, octet))
+	for i := range n {
+		q.scales.book.Octet(&q.values[i], q.block(row+i, first), first%superSize/octet)
 	}
 }
 

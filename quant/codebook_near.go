@@ -7,6 +7,19 @@ import (
 	"github.com/paretopress/paretopress/internal/packed"
 )
 
+// digits is the number of parts of a point: single coordinates, or pairs if it has 8.
+const digits = 4
+
+// neighbours is the number of points that are compared for weights.
+const neighbours = len(kernel.Points{})
+
+// codebookIndex finds the points of a codebook that are near to weights.
+type codebookIndex struct {
+	book   *packed.GGMLCodebook
+	values []float64 // of a coordinate
+	points *kernel.Codebook
+}
+
 // pointsOf holds the points of types that were in use: they take up to a tenth of a second to make.
 var pointsOf sync.Map // packed.GGMLType → func() *points
 
@@ -18,13 +31,8 @@ func codebookPoints(t packed.GGMLType) *codebookIndex {
 
 func newPoints(book *packed.GGMLCodebook) *codebookIndex {
 	p := &codebookIndex{book: book}
-	p.values = p.table[:len(book.Values)]
-	for i, v := range book.Values {
-		p.values[i] = float64(v)
-	}
-	p.per = float64(len(p.values)-1) / (p.values[len(p.values)-1] - p.values[0])
-	for _, x := range book.Points {
-		p.coordinates = append(p.coordinates, float64(x))
+	for _, v := range book.Values {
+		p.values = append(p.values, float64(v))
 	}
 	// The squared distance of two values of a digit, and the digits of all points.
 	n, width := len(p.values), book.Dim/digits
@@ -53,10 +61,10 @@ func newPoints(book *packed.GGMLCodebook) *codebookIndex {
 			all[code] += uint32(index[v]) << (4 / width * i)
 		}
 	}
-	p.near = make([]kernel.Points, size*size*size*size)
-	for cell := range p.near {
+	lists := make([]kernel.Points, size*size*size*size)
+	for cell := range lists {
 		b := [digits]*[16]float32{&between[cell%size], &between[cell/size%size], &between[cell/size/size%size], &between[cell/size/size/size]}
-		near := &p.near[cell]
+		near := &lists[cell]
 		var distances [neighbours]float32
 		count := 0
 		for _, c := range all {
@@ -72,5 +80,6 @@ func newPoints(book *packed.GGMLCodebook) *codebookIndex {
 			near[i], distances[i] = c, d
 		}
 	}
+	p.points = kernel.NewCodebook(book.Dim, book.Values, book.Points, lists, book.EvenSigns)
 	return p
 }

@@ -4,52 +4,9 @@ import (
 	"math"
 
 	"github.com/paretopress/paretopress/internal/float16"
+	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/packed"
 )
-
-// rounding holds the sums that the error of a sub-block depends on, if its codes are kept and only
-// the scale a changes: Σ v·(x - a·k)² is Σ v·x² - 2a·vxk + a²·vkk.
-type rounding struct{ vxk, vkk float64 }
-
-// err returns the error without Σ v·x².
-func (r rounding) err(scale float64) float64 {
-	return float64(scale * (float64(scale*r.vkk) - 2*r.vxk))
-}
-
-// round rounds a sub-block with a scale.
-func (p *codebookIndex) round(x, v []float64, scale float64) (r rounding) {
-	span := len(x)
-	if p.book.Offset != 0 {
-		span = p.book.OffsetSpan
-	}
-	for at := 0; at < len(x); at += span {
-		one, _ := p.roundSpan(x[at:at+span], v[at:], scale)
-		r.vxk += one.vxk
-		r.vkk += one.vkk
-	}
-	return r
-}
-
-// roundSpan rounds weights that have the same offset. subtract is 1 if that is better subtracted
-// than added.
-func (p *codebookIndex) roundSpan(x, v []float64, scale float64) (best rounding, subtract uint8) {
-	with := func(offset float64) (r rounding) {
-		for at := 0; at < len(x); at += octet {
-			c := p.nearest((*[octet]float64)(x[at:]), (*[octet]float64)(v[at:]), scale, offset)
-			r.vxk += c.vxk
-			r.vkk += c.vkk
-		}
-		return r
-	}
-	offset := float64(p.book.Offset)
-	best = with(offset)
-	if offset != 0 {
-		if r := with(-offset); r.err(scale) < best.err(scale) {
-			return r, 1
-		}
-	}
-	return best, 0
-}
 
 // A sub-block is rounded with tries scales, each 0.82 times the one before, from one at which no
 // weight is clipped, and then refits times with the scale that fits the best codes so far.
@@ -59,53 +16,93 @@ const tries, refits = 6, 2
 // third of the time, for errors that are 1 % larger.
 const briefTries = 3
 
+// units is the number of scales of a block that are compared at first.
+const units = 20
+
+// maxSubs is the largest number of sub-blocks in a block.
+const maxSubs = 16
+
 // codebookScales finds the scales of blocks.
 type codebookScales struct {
-	*codebookIndex
-	tried [16]scaleTrials // by sub-block
-	brief bool            // see [obs.Factor.Brief]
+	pointSearch
+	tried [maxSubs]scaleTrials // by sub-block
+	brief bool                 // see [obs.Factor.Brief]
 }
 
 // scaleTrials holds the roundings of a sub-block with several scales. Since the codes of one are
 // good for scales near its own, the least of their errors is close to the error of a rounding with
 // any scale.
 type scaleTrials struct {
-	roundings []rounding
+	roundings []kernel.Rounding
 	scale     float64 // the best one; 0 if all weights are 0
+	gain      float64 // by how much the best rounding lowers the error
 }
 
-func (p *codebookScales) try(t *scaleTrials, x, v []float64) {
-	t.roundings, t.scale = t.roundings[:0], 0
-	low, high := minMax(x)
-	scale := 1.1 * max(-low, high) / p.values[len(p.values)-1]
-	if scale == 0 {
-		return
+// try rounds each sub-block of a block with several scales.
+func (p *codebookScales) try(x, v []float64) {
+	tried := p.tried[:superSize/p.book.Sub]
+	var scales, lowest [maxSubs]float64
+	for s := range tried {
+		tried[s] = scaleTrials{roundings: tried[s].roundings[:0]}
+		low, high := minMax(p.part(x, s))
+		largest := max(-low, high)
+		switch {
+		case largest == 0:
+		case p.brief:
+			scales[s] = p.briefScale(p.part(x, s), p.part(v, s), largest)
+		default:
+			scales[s] = 1.1 * largest / p.values[len(p.values)-1]
+			if p.values[0] > 0 && allLarger(p.part(x, s), 0.5*largest) {
+				lowest[s] = smallest(p.part(x, s)) / p.values[0] // Nearly equal weights can all take the first value.
+			}
+		}
 	}
-	gain := 0.0
-	add := func(scale float64) {
-		r := p.round(x, v, scale)
-		t.roundings = append(t.roundings, r)
-		if a := r.vxk / r.vkk; float64(a*r.vxk) > gain {
-			gain, t.scale = float64(a*r.vxk), a
+	count, factor := tries, 0.82
+	if p.brief {
+		count, factor = briefTries, 0.87
+	}
+	for range count {
+		p.tryScales(x, v, &scales)
+		for s := range tried {
+			scales[s] *= factor
 		}
 	}
 	if p.brief {
-		scale = p.briefScale(x, v, max(-low, high))
-		for range briefTries {
-			add(scale)
-			scale *= 0.87
-		}
 		return
 	}
-	for range tries {
-		add(scale)
-		scale *= 0.82
-	}
-	if least := smallest(x); p.values[0] > 0 && least > 0.5*max(-low, high) { // nearly equal: all at the first value
-		add(least / p.values[0])
-	}
+	p.tryScales(x, v, &lowest)
+	var previous [maxSubs]float64
 	for range refits {
-		add(t.scale)
+		for s := range tried {
+			scales[s] = tried[s].scale
+			if scales[s] == previous[s] { // The same scale would give the same rounding again.
+				scales[s] = 0
+			}
+			previous[s] = tried[s].scale
+		}
+		p.tryScales(x, v, &scales)
+	}
+}
+
+// tryScales rounds each sub-block with its scale, unless that is 0, and adds this to its trials.
+func (p *codebookScales) tryScales(x, v []float64, scales *[maxSubs]float64) {
+	all := scales[:superSize/p.book.Sub]
+	for s, scale := range all {
+		if scale != 0 {
+			p.add(p.part(x, s), p.part(v, s), scale)
+		}
+	}
+	p.search()
+	for s, scale := range all {
+		if scale == 0 {
+			continue
+		}
+		t := &p.tried[s]
+		r, _ := p.take()
+		t.roundings = append(t.roundings, r)
+		if a := r.VXK / r.VKK; float64(a*r.VXK) > t.gain {
+			t.gain, t.scale = float64(a*r.VXK), a
+		}
 	}
 }
 
@@ -132,14 +129,14 @@ func smallest(x []float64) float64 {
 	return least
 }
 
-// errors returns upper bounds of the errors with three scales. One loop computes all three, because
-// each minimum has to wait for the one before it.
-func (t *scaleTrials) errors(a, b, c float64) [3]float64 {
-	ea, eb, ec := math.Inf(1), math.Inf(1), math.Inf(1)
-	for _, r := range t.roundings {
-		ea, eb, ec = min(ea, r.err(a)), min(eb, r.err(b)), min(ec, r.err(c))
+// allLarger reports whether the size of every weight is above a limit.
+func allLarger(x []float64, limit float64) bool {
+	for _, w := range x {
+		if !(math.Abs(w) > limit) {
+			return false
+		}
 	}
-	return [3]float64{ea, eb, ec}
+	return true
 }
 
 // scaleOf returns the scale of a sub-block with integer s.
@@ -153,10 +150,9 @@ func (p *codebookIndex) scaleOf(d uint16, s int) float64 {
 // It rounds each sub-block by itself with many scales, takes the binary16 number for which the best
 // of these roundings fit best, and fits it to the codes that result.
 func (p *codebookScales) choose(b *packed.CodebookBlock, x, v []float64) (ok bool) {
-	subs := superSize / p.book.Sub
+	p.try(x, v)
 	largest := 0.0
-	for s := range subs {
-		p.try(&p.tried[s], p.part(x, s), p.part(v, s))
+	for s := range superSize / p.book.Sub {
 		largest = max(largest, p.tried[s].scale)
 	}
 	*b = packed.CodebookBlock{}
@@ -164,22 +160,28 @@ func (p *codebookScales) choose(b *packed.CodebookBlock, x, v []float64) (ok boo
 		return true
 	}
 	least := math.Inf(1)
-	consider := func(d float64) (better bool) {
-		next := packed.CodebookBlock{Scale: float16.EncodeF16(float32(d))}
-		if next.Scale >= infinite {
-			return false
+	consider := func(scales ...float64) (improved bool) {
+		var room [units]blockChoice
+		choices := room[:0]
+		for _, d := range scales {
+			if bits := float16.EncodeF16(float32(d)); bits < infinite {
+				choices = append(choices, blockChoice{scale: bits, d: p.scaleOf(bits, 0)})
+			}
 		}
-		sum := p.integers(&next)
-		if sum < least {
-			least, *b, better = sum, next, true
+		p.integers(choices)
+		for i := range choices {
+			if c := &choices[i]; c.err < least {
+				least, b.Scale, b.Scales, improved = c.err, c.scale, c.integers, true
+			}
 		}
-		return better
+		return improved
 	}
+	var scales [units]float64
 	unit := largest / p.scaleOf(one, p.book.ScaleTop)
-	for i := range 20 {
-		consider(unit * (0.8 + float64(0.025*float64(i))))
+	for i := range scales {
+		scales[i] = unit * (0.8 + float64(0.025*float64(i)))
 	}
-	if math.IsInf(least, 1) {
+	if !consider(scales[:]...) {
 		return false
 	}
 	for range refits {
@@ -196,59 +198,118 @@ const one, infinite = 0x3c00, 0x7c00
 // part returns the s-th sub-block of a block.
 func (p *codebookIndex) part(x []float64, s int) []float64 { return x[s*p.book.Sub:][:p.book.Sub] }
 
-// integers sets the integers of all sub-blocks by the roundings that were tried, and returns the
-// sum of their errors.
-func (p *codebookScales) integers(b *packed.CodebookBlock) (sum float64) {
-	d := p.scaleOf(b.Scale, 0)
+// blockChoice is a scale for a block, with the best integers for its sub-blocks.
+type blockChoice struct {
+	scale    uint16  // the bits
+	d        float64 // the scale of a sub-block whose integer is 0
+	integers [maxSubs]uint8
+	err      float64 // an upper bound
+}
+
+// integers sets the integers and the error of each choice, by the roundings that were tried. Each
+// sub-block gets the best of the three integers around its own best scale.
+func (p *codebookScales) integers(choices []blockChoice) {
+	var nearest [units]int
+	var errors [units][4]float64
+	top := p.book.ScaleTop
 	for s := range superSize / p.book.Sub {
 		t := &p.tried[s]
 		if t.scale == 0 {
 			continue
 		}
-		near := p.book.ScaleTop
-		if float64(2*near)*d > t.scale {
-			near = int(t.scale / d / 2)
-		}
-		least, errors := math.Inf(1), t.errors(d*float64(2*near-1), d*float64(2*near+1), d*float64(2*near+3))
-		for k := max(near-1, 0); k <= min(near+1, p.book.ScaleTop); k++ {
-			if e := errors[k-near+1]; e < least {
-				least, b.Scales[s] = e, uint8(k)
+		for i := range choices {
+			d, near := choices[i].d, top
+			if float64(2*near)*d > t.scale {
+				near = int(t.scale / d / 2)
 			}
+			odd, e := float64(2*near+1), &errors[i]
+			nearest[i], e[0], e[1], e[2], e[3] = near, d*(odd-2), d*odd, d*(odd+2), 0
 		}
-		sum += least
+		kernel.LeastErrors(errors[:len(choices)], t.roundings)
+		for i := range choices {
+			c, near, least := &choices[i], nearest[i], math.Inf(1)
+			for k := max(near-1, 0); k <= min(near+1, top); k++ {
+				if e := errors[i][k-near+1]; e < least {
+					least, c.integers[s] = e, uint8(k)
+				}
+			}
+			c.err += least
+		}
 	}
-	return sum
 }
 
 // fit returns the scale that fits the codes of a block best, and adds their roundings to those that
 // were tried.
 func (p *codebookScales) fit(b *packed.CodebookBlock, x, v []float64) float64 {
+	integers := b.Scales[:superSize/p.book.Sub]
+	for s, k := range integers {
+		p.add(p.part(x, s), p.part(v, s), p.scaleOf(b.Scale, int(k)))
+	}
+	p.search()
 	var vxk, vkk float64
-	for s := range superSize / p.book.Sub {
-		r := p.round(p.part(x, s), p.part(v, s), p.scaleOf(b.Scale, int(b.Scales[s])))
+	for s, k := range integers {
+		r, _ := p.take()
 		p.tried[s].roundings = append(p.tried[s].roundings, r)
-		a := p.scaleOf(one, int(b.Scales[s]))
-		vxk += float64(a * r.vxk)
-		vkk += float64(float64(a*a) * r.vkk)
+		a := p.scaleOf(one, int(k))
+		vxk += float64(a * r.VXK)
+		vkk += float64(float64(a*a) * r.VKK)
 	}
 	return vxk / vkk
 }
 
-// rechoose moves the integer of a sub-block while a neighbour has a smaller error.
-func (p *codebookScales) rechoose(b *packed.CodebookBlock, s int, x, v []float64) {
-	k := int(b.Scales[s])
-	scale := p.scaleOf(b.Scale, k)
-	r := p.round(x, v, scale)
-	least, step := r.err(scale), -1
-	if r.vxk > float64(scale*r.vkk) { // a larger scale would fit the codes better
-		step = 1
+// blockPart is a sub-block or an octet of a block whose scale is not 0.
+type blockPart struct {
+	block *packed.CodebookBlock
+	index int       // among the block's sub-blocks or octets
+	x, v  []float64 // its weights and their importances
+}
+
+// rechoose moves the integer of each sub-block while a neighbour has a smaller error, and sets the
+// offset if the whole sub-block shares one. It takes at most 32 sub-blocks.
+func (p *codebookScales) rechoose(subs []blockPart) {
+	if p.brief {
+		return
 	}
-	for k += step; k >= 0 && k <= p.book.ScaleTop; k += step {
-		scale = p.scaleOf(b.Scale, k)
-		e := p.round(x, v, scale).err(scale)
-		if !(e < least) {
-			return
+	type walk struct {
+		*blockPart
+		k, step      int // the integer to try next, and the direction, which is 0 at first
+		scale, least float64
+	}
+	var room [width]walk
+	walks := room[:len(subs)]
+	for i := range subs {
+		walks[i] = walk{blockPart: &subs[i], k: int(subs[i].block.Scales[subs[i].index])}
+	}
+	for len(walks) > 0 {
+		for i := range walks {
+			w := &walks[i]
+			w.scale = p.scaleOf(w.block.Scale, w.k)
+			p.add(w.x, w.v, w.scale)
 		}
-		least, b.Scales[s] = e, uint8(k)
+		p.search()
+		remaining := walks[:0]
+		for _, w := range walks {
+			r, subtract := p.take()
+			switch {
+			case w.step != 0 && !(r.Err(w.scale) < w.least):
+				continue
+			case w.step != 0:
+			case r.VXK > float64(w.scale*r.VKK): // A larger scale would fit the codes better.
+				w.step = 1
+			default:
+				w.step = -1
+			}
+			w.least, w.block.Scales[w.index] = r.Err(w.scale), uint8(w.k)
+			if p.book.OffsetSpan == p.book.Sub {
+				for i := range p.book.Sub / octet {
+					w.block.Signs[w.index*p.book.Sub/octet+i] = subtract
+				}
+			}
+			w.k += w.step
+			if w.k >= 0 && w.k <= p.book.ScaleTop {
+				remaining = append(remaining, w)
+			}
+		}
+		walks = remaining
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/paretopress/paretopress/internal/float16"
+	"github.com/paretopress/paretopress/internal/kernel"
 	"github.com/paretopress/paretopress/internal/packed"
 )
 
@@ -56,6 +57,13 @@ func bruteForce(book *packed.GGMLCodebook, x, v *[octet]float64, scale float64) 
 	return sum
 }
 
+// nearestPoints rounds 8 weights, with the type's offset added.
+func nearestPoints(p *codebookIndex, x, v *[octet]float64, scale float64) kernel.Octet {
+	octets := []kernel.Octet{{X: x, V: v, Scale: scale, Offset: float64(p.book.Offset)}}
+	p.points.Round(octets)
+	return octets[0]
+}
+
 // TestNearestPoint compares the search for points with the best one of all.
 func TestNearestPoint(t *testing.T) {
 	r := rand.New(rand.NewPCG(17, 8))
@@ -69,8 +77,7 @@ func TestNearestPoint(t *testing.T) {
 				x[j], v[j] = 0.4*top*r.NormFloat64(), math.Exp(r.NormFloat64())
 			}
 			scale := 0.5 + r.Float64()
-			c := p.nearest(&x, &v, scale, float64(book.Offset))
-			got := rounding{c.vxk, c.vkk}.err(scale)
+			got := nearestPoints(p, &x, &v, scale).Err(scale)
 			for j, w := range x {
 				got += v[j] * w * w
 			}
@@ -110,10 +117,10 @@ func simpleVectors(typ packed.GGMLType, w []float32) []float32 {
 			for j := range x {
 				x[j], v[j] = float64(w[at+i*octet+j]), 1
 			}
-			c := p.nearest(&x, &v, p.scaleOf(b.Scale, int(b.Scales[s])), float64(book.Offset))
-			copy(b.Codes[i*octet/book.Dim:], []uint16{c.first, c.second}[:octet/book.Dim])
+			c := nearestPoints(p, &x, &v, p.scaleOf(b.Scale, int(b.Scales[s])))
+			copy(b.Codes[i*octet/book.Dim:], c.Codes[:octet/book.Dim])
 			if book.Offset == 0 {
-				b.Signs[i] = c.signs
+				b.Signs[i] = c.Signs
 			}
 			book.Octet((*[octet]float32)(out[at+i*octet:]), &b, i)
 		}

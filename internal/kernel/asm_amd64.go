@@ -1359,15 +1359,20 @@ func fitTrialsAVX2(sums *[3][8]float64, x *float64, importance *float64, n int, 
 //go:noescape
 func errTrialsAVX2(sums *[8]float64, x *float64, importance *float64, n int, scale *[8]float64, inverse *[8]float64, offset *[8]float64, low float64, top float64, table *[512]float64)
 
-// nearest4AVX512 computes the same index as nearest4Go.
+// nearest4AVX2 does what Codebook.round does for 1 to 32 octets, or marks them as unsure.
 //
 //go:noescape
-func nearest4AVX512(index *int, points *[16]uint32, values *[8]float64, x *[4]float64, importance *[4]float64)
+func nearest4AVX2(octets *byte, n int, values *[8]float32, count int, per float64, signs int, even bool, near *uint32, coordinates *float64)
 
-// nearest8AVX512 computes the same index as nearest8Go.
+// nearest8AVX2 does what Codebook.round does for 1 to 32 octets, or marks them as unsure.
 //
 //go:noescape
-func nearest8AVX512(index *int, points *[16]uint32, values *[8]float64, x *[8]float64, importance *[8]float64)
+func nearest8AVX2(octets *byte, n int, values *[8]float32, count int, per float64, signs int, even bool, near *uint32, coordinates *float64)
+
+// leastErrorsAVX2 computes the same as leastErrorsGo, for n >= 1 and count >= 1.
+//
+//go:noescape
+func leastErrorsAVX2(scales *[4]float64, n int, roundings *float64, count int)
 
 // peakAVX512 runs a register-only loop on 12 vectors of the register's length, steps >= 1.
 //
@@ -1952,21 +1957,30 @@ func (v variant) errTrials(sums *[8]float64, x, importance *float64, n int, scal
 	}
 }
 
-func (v variant) nearest4(index *int, points *[16]uint32, values *[8]float64, x, importance *[4]float64) {
+func (v variant) nearest4(octets *byte, n int, values *[8]float32, count int, per float64, signs int, even bool, near *uint32, coordinates *float64) {
 	switch {
-	case v >= avx512:
-		nearest4AVX512(index, points, values, x, importance)
+	case v >= avx2:
+		nearest4AVX2(octets, n, values, count, per, signs, even, near, coordinates)
 	default:
-		nearest4Go(index, points, values, x, importance)
+		nearest4Go(octets, n, values, count, per, signs, even, near, coordinates)
 	}
 }
 
-func (v variant) nearest8(index *int, points *[16]uint32, values *[8]float64, x, importance *[8]float64) {
+func (v variant) nearest8(octets *byte, n int, values *[8]float32, count int, per float64, signs int, even bool, near *uint32, coordinates *float64) {
 	switch {
-	case v >= avx512:
-		nearest8AVX512(index, points, values, x, importance)
+	case v >= avx2:
+		nearest8AVX2(octets, n, values, count, per, signs, even, near, coordinates)
 	default:
-		nearest8Go(index, points, values, x, importance)
+		nearest8Go(octets, n, values, count, per, signs, even, near, coordinates)
+	}
+}
+
+func (v variant) leastErrors(scales *[4]float64, n int, roundings *float64, count int) {
+	switch {
+	case v >= avx2:
+		leastErrorsAVX2(scales, n, roundings, count)
+	default:
+		leastErrorsGo(scales, n, roundings, count)
 	}
 }
 

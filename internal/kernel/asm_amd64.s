@@ -11419,169 +11419,902 @@ integers1:
 	VZEROUPPER
 	RET
 
-// func nearest4AVX512(index *int, points *[16]uint32, values *[8]float64, x *[4]float64, importance *[4]float64)
-// Requires: AVX, AVX512F
-TEXT ·nearest4AVX512(SB), NOSPLIT, $0-40
-	MOVQ         points+8(FP), AX
-	MOVQ         x+24(FP), CX
-	MOVQ         importance+32(FP), DX
-	MOVQ         values+16(FP), BX
-	VMOVUPD      (BX), Z0
-	VPMOVZXDQ    (AX), Z1
-	VPMOVZXDQ    32(AX), Z2
-	VSUBPD.BCST  (CX), Z0, Z3
-	VMULPD       Z3, Z3, Z3
-	VMULPD.BCST  (DX), Z3, Z3
-	VPERMPD      Z3, Z1, Z4
-	VPSRLQ       $0x04, Z1, Z1
-	VPERMPD      Z3, Z2, Z3
-	VPSRLQ       $0x04, Z2, Z2
-	VSUBPD.BCST  8(CX), Z0, Z5
-	VMULPD       Z5, Z5, Z5
-	VMULPD.BCST  8(DX), Z5, Z5
-	VPERMPD      Z5, Z1, Z6
-	VPSRLQ       $0x04, Z1, Z1
-	VPERMPD      Z5, Z2, Z5
-	VPSRLQ       $0x04, Z2, Z2
-	VADDPD       Z6, Z4, Z4
-	VADDPD       Z5, Z3, Z3
-	VSUBPD.BCST  16(CX), Z0, Z5
-	VMULPD       Z5, Z5, Z5
-	VMULPD.BCST  16(DX), Z5, Z5
-	VPERMPD      Z5, Z1, Z6
-	VPSRLQ       $0x04, Z1, Z1
-	VPERMPD      Z5, Z2, Z5
-	VPSRLQ       $0x04, Z2, Z2
-	VADDPD       Z6, Z4, Z4
-	VADDPD       Z5, Z3, Z3
-	VSUBPD.BCST  24(CX), Z0, Z0
-	VMULPD       Z0, Z0, Z0
-	VMULPD.BCST  24(DX), Z0, Z0
-	VPERMPD      Z0, Z1, Z5
-	VPSRLQ       $0x04, Z1, Z1
-	VPERMPD      Z0, Z2, Z0
-	VPSRLQ       $0x04, Z2, Z2
-	VADDPD       Z5, Z4, Z4
-	VADDPD       Z0, Z3, Z3
-	MOVQ         $0x7ff0000000000000, AX
-	VPBROADCASTQ AX, Z1
-	VPMINUQ      Z1, Z4, Z4
-	VPMINUQ      Z1, Z3, Z3
-	VPMINUQ      Z4, Z3, Z0
-	VALIGNQ      $0x04, Z0, Z0, Z1
-	VPMINUQ      Z1, Z0, Z0
-	VALIGNQ      $0x02, Z0, Z0, Z1
-	VPMINUQ      Z1, Z0, Z0
-	VALIGNQ      $0x01, Z0, Z0, Z1
-	VPMINUQ      Z1, Z0, Z0
-	VPCMPEQQ     Z0, Z4, K1
-	VPCMPEQQ     Z0, Z3, K2
-	KUNPCKBW     K1, K2, K1
-	KMOVW        K1, AX
-	BSFL         AX, AX
-	MOVQ         index+0(FP), CX
-	MOVQ         AX, (CX)
+// func nearest4AVX2(octets *byte, n int, values *[8]float32, count int, per float64, signs int, even bool, near *uint32, coordinates *float64)
+// Requires: AVX, AVX2, CMOV, FMA3
+TEXT ·nearest4AVX2(SB), $10304-72
+	LEAQ         63(SP), AX
+	ANDQ         $-64, AX
+	MOVQ         signs+40(FP), CX
+	MOVQ         CX, DX
+	SHLQ         $0x3f, DX
+	VMOVQ        DX, X0
+	VPBROADCASTQ X0, Y0
+	MOVQ         values+16(FP), DX
+	VBROADCASTSS (DX), Y1
+	VCVTPS2PD    X1, Y1
+	VBROADCASTSD per+32(FP), Y2
+	MOVQ         $0x0000000000000000, DX
+	VMOVQ        DX, X3
+	VPBROADCASTQ X3, Y3
+	MOVQ         $0x3fe0000000000000, DX
+	VMOVQ        DX, X4
+	VPBROADCASTQ X4, Y4
+	MOVQ         $0x3ff0000000000000, DX
+	VMOVQ        DX, X5
+	VPBROADCASTQ X5, Y5
+	VBROADCASTSS count+24(FP), Y6
+	VCVTDQ2PD    X6, Y6
+	VSUBPD       Y5, Y6, Y6
+	MOVQ         octets+0(FP), DX
+	MOVQ         AX, BX
+	MOVQ         n+8(FP), SI
+
+sizes:
+	MOVQ         (DX), DI
+	MOVQ         8(DX), R8
+	VBROADCASTSD 16(DX), Y7
+	VDIVPD       Y7, Y5, Y7
+	VBROADCASTSD 24(DX), Y11
+	VMOVUPS      (DI), Y12
+	VCMPPD       $0x11, Y3, Y12, Y13
+	VANDNPD      Y12, Y0, Y12
+	VMULPD       Y7, Y12, Y12
+	VSUBPD       Y11, Y12, Y12
+	VMOVUPD      Y12, (BX)
+	VMOVUPS      32(DI), Y14
+	VCMPPD       $0x11, Y3, Y14, Y15
+	VANDNPD      Y14, Y0, Y14
+	VMULPD       Y7, Y14, Y7
+	VSUBPD       Y11, Y7, Y7
+	VMOVUPD      Y7, 32(BX)
+	VMOVMSKPD    Y13, DI
+	VMOVMSKPD    Y15, R9
+	SHLQ         $0x04, R9
+	ORQ          R9, DI
+	ANDQ         CX, DI
+	MOVB         DI, 52(DX)
+	VCVTPD2PSY   Y12, X8
+	VCVTPD2PSY   Y7, X7
+	VINSERTF128  $0x01, X7, Y8, Y8
+	VMOVUPS      Y8, 64(BX)
+	VMOVUPS      (R8), Y7
+	VMOVUPS      32(R8), Y11
+	VCVTPD2PSY   Y7, X9
+	VCVTPD2PSY   Y11, X7
+	VINSERTF128  $0x01, X7, Y9, Y9
+	VMOVUPS      Y9, 96(BX)
+	CMPQ         16(DX), $+0
+	SETLT        53(DX)
+	ADDQ         $+56, DX
+	ADDQ         $+320, BX
+	DECQ         SI
+	JNZ          sizes
+	MOVQ         octets+0(FP), CX
+	MOVQ         AX, DX
+	MOVQ         n+8(FP), BX
+
+cells:
+	VMOVUPS      (DX), Y0
+	VSUBPD       Y1, Y0, Y0
+	VMULPD       Y2, Y0, Y0
+	VADDPD       Y4, Y0, Y0
+	VMAXPD       Y3, Y0, Y0
+	VMINPD       Y6, Y0, Y0
+	VMOVUPS      32(DX), Y5
+	VSUBPD       Y1, Y5, Y5
+	VMULPD       Y2, Y5, Y5
+	VADDPD       Y4, Y5, Y5
+	VMAXPD       Y3, Y5, Y5
+	VMINPD       Y6, Y5, Y5
+	VCVTTPD2DQY  Y0, X10
+	VCVTTPD2DQY  Y5, X0
+	VINSERTF128  $0x01, X0, Y10, Y10
+	VMOVUPS      Y10, 128(DX)
+	ADDQ         $+56, CX
+	ADDQ         $+320, DX
+	DECQ         BX
+	JNZ          cells
+	CMPB         even+48(FP), $0x00
+	JEQ          anySigns
+	MOVQ         values+16(FP), CX
+	VBROADCASTSS (CX), Y0
+	VCVTPS2PD    X0, Y0
+	MOVQ         values+16(FP), CX
+	VMOVUPS      (CX), Y1
+	MOVQ         octets+0(FP), CX
+	MOVQ         AX, DX
+	MOVQ         n+8(FP), BX
+
+costs:
+	MOVQ         8(CX), SI
+	VMOVUPS      128(DX), Y2
+	VPERMPS      Y1, Y2, Y2
+	VMOVUPS      (DX), Y3
+	VCVTPS2PD    X2, Y4
+	VSUBPD       Y4, Y3, Y4
+	VADDPD       Y0, Y3, Y3
+	VMULPD       Y3, Y3, Y3
+	VMULPD       Y4, Y4, Y4
+	VSUBPD       Y4, Y3, Y3
+	VMULPD       (SI), Y3, Y3
+	VMOVUPD      Y3, 192(DX)
+	VEXTRACTF128 $0x01, Y2, X2
+	VMOVUPS      32(DX), Y3
+	VCVTPS2PD    X2, Y2
+	VSUBPD       Y2, Y3, Y2
+	VADDPD       Y0, Y3, Y3
+	VMULPD       Y3, Y3, Y3
+	VMULPD       Y2, Y2, Y2
+	VSUBPD       Y2, Y3, Y2
+	VMULPD       32(SI), Y2, Y2
+	VMOVUPD      Y2, 224(DX)
+	ADDQ         $+56, CX
+	ADDQ         $+320, DX
+	DECQ         BX
+	JNZ          costs
+	MOVQ         octets+0(FP), CX
+	MOVQ         AX, DX
+	MOVQ         n+8(FP), BX
+
+signs:
+	VMOVUPS    192(DX), Y0
+	VMOVUPS    224(DX), Y1
+	VMINPD     Y1, Y0, Y2
+	VPERM2F128 $0x01, Y2, Y2, Y3
+	VMINPD     Y3, Y2, Y2
+	VPSHUFD    $0x4e, Y2, Y3
+	VMINPD     Y3, Y2, Y2
+	VCMPPD     $0x1a, Y2, Y0, Y0
+	VCMPPD     $0x1a, Y2, Y1, Y1
+	VMOVMSKPD  Y0, SI
+	VMOVMSKPD  Y1, DI
+	SHLQ       $0x04, DI
+	ORQ        DI, SI
+	BSFQ       SI, SI
+	MOVBQZX    52(CX), R9
+	XORQ       DI, DI
+	TESTB      R9, R9
+	SETPC      DI
+	MOVQ       R9, R8
+	BTCQ       SI, R8
+	TESTQ      DI, DI
+	CMOVQNE    R8, R9
+	MOVB       R9, 52(CX)
+	LEAQ       -1(DI), R8
+	ANDL       R8, 128(DX)(SI*4)
+	SHLQ       $0x1f, DI
+	XORL       DI, 64(DX)(SI*4)
+	XORL       DI, 4(DX)(SI*8)
+	ADDQ       $+56, CX
+	ADDQ       $+320, DX
+	DECQ       BX
+	JNZ        signs
+
+anySigns:
+	MOVQ         count+24(FP), CX
+	MOVQ         $0x00000001, DX
+	MOVL         DX, 192(AX)
+	IMULQ        CX, DX
+	MOVL         DX, 196(AX)
+	IMULQ        CX, DX
+	MOVL         DX, 200(AX)
+	IMULQ        CX, DX
+	MOVL         DX, 204(AX)
+	IMULQ        CX, DX
+	MOVQ         $0x00000001, DX
+	MOVL         DX, 208(AX)
+	IMULQ        CX, DX
+	MOVL         DX, 212(AX)
+	IMULQ        CX, DX
+	MOVL         DX, 216(AX)
+	IMULQ        CX, DX
+	MOVL         DX, 220(AX)
+	IMULQ        CX, DX
+	VMOVUPS      192(AX), Y0
+	MOVQ         values+16(FP), CX
+	MOVQ         $0x7fffffff7fffffff, DX
+	VMOVQ        DX, X1
+	VPBROADCASTQ X1, Y1
+	VANDPS       (CX), Y1, Y2
+	VPERM2F128   $0x01, Y2, Y2, Y3
+	VMAXPS       Y3, Y2, Y2
+	VPSHUFD      $0x4e, Y2, Y3
+	VMAXPS       Y3, Y2, Y2
+	VPSHUFD      $0xb1, Y2, Y3
+	VMAXPS       Y3, Y2, Y2
+	MOVQ         $0x2180000021800000, CX
+	VMOVQ        CX, X3
+	VPBROADCASTQ X3, Y3
+	MOVQ         $0x3600000036000000, CX
+	VMOVQ        CX, X4
+	VPBROADCASTQ X4, Y4
+	MOVQ         octets+0(FP), CX
+	MOVQ         AX, DX
+	MOVQ         n+8(FP), BX
+
+margins:
+	VPMADDWD 128(DX), Y0, Y5
+	VPSHUFD  $0x4e, Y5, Y6
+	VPADDD   Y6, Y5, Y5
+	VPSHUFD  $0xb1, Y5, Y6
+	VPADDD   Y6, Y5, Y5
+	VPSLLD   $0x06, Y5, Y5
+	VMOVUPS  Y5, 128(DX)
+	VANDPS   64(DX), Y1, Y5
+	VADDPS   Y2, Y5, Y5
+	VMULPS   Y5, Y5, Y5
+	VADDPS   96(DX), Y3, Y6
+	VMULPS   Y6, Y5, Y5
+	VPSHUFD  $0x4e, Y5, Y6
+	VADDPS   Y6, Y5, Y5
+	VPSHUFD  $0xb1, Y5, Y6
+	VADDPS   Y6, Y5, Y5
+	VMULPS   Y4, Y5, Y5
+	VMOVUPS  Y5, 160(DX)
+	ADDQ     $+56, CX
+	ADDQ     $+320, DX
+	DECQ     BX
+	JNZ      margins
+	MOVQ     near+56(FP), CX
+	MOVQ     values+16(FP), DX
+	VMOVUPS  (DX), Y0
+	MOVQ     octets+0(FP), DX
+	MOVQ     AX, BX
+	MOVQ     n+8(FP), SI
+
+errors:
+	MOVL         128(BX), DI
+	ADDQ         CX, DI
+	VMOVUPS      (DI), Y1
+	VMOVUPS      32(DI), Y2
+	VBROADCASTSS 64(BX), Y3
+	VSUBPS       Y3, Y0, Y3
+	VMULPS       Y3, Y3, Y3
+	VBROADCASTSS 96(BX), Y4
+	VPERMPS      Y3, Y1, Y5
+	VMULPS       Y4, Y5, Y5
+	VPERMPS      Y3, Y2, Y3
+	VMULPS       Y4, Y3, Y3
+	VBROADCASTSS 68(BX), Y4
+	VSUBPS       Y4, Y0, Y4
+	VMULPS       Y4, Y4, Y4
+	VBROADCASTSS 100(BX), Y6
+	VPSRLD       $0x04, Y1, Y1
+	VPERMPS      Y4, Y1, Y7
+	VFMADD231PS  Y7, Y6, Y5
+	VPSRLD       $0x04, Y2, Y2
+	VPERMPS      Y4, Y2, Y4
+	VFMADD231PS  Y4, Y6, Y3
+	VBROADCASTSS 72(BX), Y4
+	VSUBPS       Y4, Y0, Y4
+	VMULPS       Y4, Y4, Y4
+	VBROADCASTSS 104(BX), Y6
+	VPSRLD       $0x04, Y1, Y1
+	VPERMPS      Y4, Y1, Y7
+	VFMADD231PS  Y7, Y6, Y5
+	VPSRLD       $0x04, Y2, Y2
+	VPERMPS      Y4, Y2, Y4
+	VFMADD231PS  Y4, Y6, Y3
+	VBROADCASTSS 76(BX), Y4
+	VSUBPS       Y4, Y0, Y4
+	VMULPS       Y4, Y4, Y4
+	VBROADCASTSS 108(BX), Y6
+	VPSRLD       $0x04, Y1, Y1
+	VPERMPS      Y4, Y1, Y1
+	VFMADD231PS  Y1, Y6, Y5
+	VPSRLD       $0x04, Y2, Y2
+	VPERMPS      Y4, Y2, Y1
+	VFMADD231PS  Y1, Y6, Y3
+	VMOVUPS      Y5, 192(BX)
+	VMOVUPS      Y3, 224(BX)
+	MOVL         144(BX), DI
+	ADDQ         CX, DI
+	VMOVUPS      (DI), Y1
+	VMOVUPS      32(DI), Y2
+	VBROADCASTSS 80(BX), Y3
+	VSUBPS       Y3, Y0, Y3
+	VMULPS       Y3, Y3, Y3
+	VBROADCASTSS 112(BX), Y4
+	VPERMPS      Y3, Y1, Y5
+	VMULPS       Y4, Y5, Y5
+	VPERMPS      Y3, Y2, Y3
+	VMULPS       Y4, Y3, Y3
+	VBROADCASTSS 84(BX), Y4
+	VSUBPS       Y4, Y0, Y4
+	VMULPS       Y4, Y4, Y4
+	VBROADCASTSS 116(BX), Y6
+	VPSRLD       $0x04, Y1, Y1
+	VPERMPS      Y4, Y1, Y7
+	VFMADD231PS  Y7, Y6, Y5
+	VPSRLD       $0x04, Y2, Y2
+	VPERMPS      Y4, Y2, Y4
+	VFMADD231PS  Y4, Y6, Y3
+	VBROADCASTSS 88(BX), Y4
+	VSUBPS       Y4, Y0, Y4
+	VMULPS       Y4, Y4, Y4
+	VBROADCASTSS 120(BX), Y6
+	VPSRLD       $0x04, Y1, Y1
+	VPERMPS      Y4, Y1, Y7
+	VFMADD231PS  Y7, Y6, Y5
+	VPSRLD       $0x04, Y2, Y2
+	VPERMPS      Y4, Y2, Y4
+	VFMADD231PS  Y4, Y6, Y3
+	VBROADCASTSS 92(BX), Y4
+	VSUBPS       Y4, Y0, Y4
+	VMULPS       Y4, Y4, Y4
+	VBROADCASTSS 124(BX), Y6
+	VPSRLD       $0x04, Y1, Y1
+	VPERMPS      Y4, Y1, Y1
+	VFMADD231PS  Y1, Y6, Y5
+	VPSRLD       $0x04, Y2, Y2
+	VPERMPS      Y4, Y2, Y1
+	VFMADD231PS  Y1, Y6, Y3
+	VMOVUPS      Y5, 256(BX)
+	VMOVUPS      Y3, 288(BX)
+	ADDQ         $+56, DX
+	ADDQ         $+320, BX
+	DECQ         SI
+	JNZ          errors
+	MOVQ         near+56(FP), CX
+	MOVQ         octets+0(FP), DX
+	MOVQ         AX, BX
+	MOVQ         n+8(FP), SI
+
+best:
+	VMOVUPS      192(BX), Y0
+	VMOVUPS      224(BX), Y1
+	VMINPS       Y1, Y0, Y2
+	VPERM2F128   $0x01, Y2, Y2, Y3
+	VMINPS       Y3, Y2, Y2
+	VPSHUFD      $0x4e, Y2, Y3
+	VMINPS       Y3, Y2, Y2
+	VPSHUFD      $0xb1, Y2, Y3
+	VMINPS       Y3, Y2, Y2
+	VBROADCASTSS 160(BX), Y3
+	VADDPS       Y3, Y2, Y2
+	VCMPPS       $0x1a, Y2, Y0, Y0
+	VCMPPS       $0x1a, Y2, Y1, Y1
+	VMOVMSKPS    Y0, DI
+	VMOVMSKPS    Y1, R8
+	SHLQ         $0x08, R8
+	ORQ          R8, DI
+	LEAQ         -1(DI), R8
+	TESTQ        DI, R8
+	SETNE        R8
+	ORB          R8, 53(DX)
+	ORQ          $0x00008000, DI
+	BSFQ         DI, DI
+	MOVL         128(BX), R8
+	ADDQ         CX, R8
+	MOVWQZX      2(R8)(DI*4), DI
+	MOVL         DI, 48(DX)
+	VMOVUPS      256(BX), Y0
+	VMOVUPS      288(BX), Y1
+	VMINPS       Y1, Y0, Y2
+	VPERM2F128   $0x01, Y2, Y2, Y3
+	VMINPS       Y3, Y2, Y2
+	VPSHUFD      $0x4e, Y2, Y3
+	VMINPS       Y3, Y2, Y2
+	VPSHUFD      $0xb1, Y2, Y3
+	VMINPS       Y3, Y2, Y2
+	VBROADCASTSS 176(BX), Y3
+	VADDPS       Y3, Y2, Y2
+	VCMPPS       $0x1a, Y2, Y0, Y0
+	VCMPPS       $0x1a, Y2, Y1, Y1
+	VMOVMSKPS    Y0, DI
+	VMOVMSKPS    Y1, R8
+	SHLQ         $0x08, R8
+	ORQ          R8, DI
+	LEAQ         -1(DI), R8
+	TESTQ        DI, R8
+	SETNE        R8
+	ORB          R8, 53(DX)
+	ORQ          $0x00008000, DI
+	BSFQ         DI, DI
+	MOVL         144(BX), R8
+	ADDQ         CX, R8
+	MOVWQZX      2(R8)(DI*4), DI
+	MOVW         DI, 50(DX)
+	ADDQ         $+56, DX
+	ADDQ         $+320, BX
+	DECQ         SI
+	JNZ          best
+	MOVQ         coordinates+64(FP), CX
+	MOVQ         octets+0(FP), DX
+	MOVQ         n+8(FP), BX
+
+sums:
+	MOVQ         8(DX), SI
+	VBROADCASTSD 24(DX), Y0
+	VXORPD       X1, X1, X1
+	MOVWQZX      48(DX), DI
+	IMUL3Q       $0x00000020, DI, DI
+	VADDPD       (CX)(DI*1), Y0, Y2
+	VMULPD       (SI), Y2, Y3
+	VADDPD       (AX), Y0, Y4
+	VMULPD       Y4, Y3, Y4
+	VMULPD       Y2, Y3, Y2
+	VUNPCKLPD    Y2, Y4, Y3
+	VUNPCKHPD    Y2, Y4, Y2
+	VADDPD       X3, X1, X1
+	VADDPD       X2, X1, X1
+	VEXTRACTF128 $0x01, Y3, X3
+	VADDPD       X3, X1, X1
+	VEXTRACTF128 $0x01, Y2, X2
+	VADDPD       X2, X1, X1
+	MOVWQZX      50(DX), DI
+	IMUL3Q       $0x00000020, DI, DI
+	VADDPD       (CX)(DI*1), Y0, Y2
+	VMULPD       32(SI), Y2, Y3
+	VADDPD       32(AX), Y0, Y0
+	VMULPD       Y0, Y3, Y0
+	VMULPD       Y2, Y3, Y2
+	VUNPCKLPD    Y2, Y0, Y3
+	VUNPCKHPD    Y2, Y0, Y0
+	VADDPD       X3, X1, X1
+	VADDPD       X0, X1, X1
+	VEXTRACTF128 $0x01, Y3, X3
+	VADDPD       X3, X1, X1
+	VEXTRACTF128 $0x01, Y0, X0
+	VADDPD       X0, X1, X1
+	VMULSD       16(DX), X1, X1
+	VMOVUPD      X1, 32(DX)
+	ADDQ         $+56, DX
+	ADDQ         $+320, AX
+	DECQ         BX
+	JNZ          sums
 	VZEROUPPER
 	RET
 
-// func nearest8AVX512(index *int, points *[16]uint32, values *[8]float64, x *[8]float64, importance *[8]float64)
-// Requires: AVX, AVX512F
-TEXT ·nearest8AVX512(SB), NOSPLIT, $0-40
-	MOVQ            points+8(FP), AX
-	MOVQ            x+24(FP), CX
-	MOVQ            importance+32(FP), DX
-	MOVQ            values+16(FP), BX
-	VBROADCASTF64X4 (BX), Z0
-	VPMOVZXDQ       (AX), Z1
-	VPMOVZXDQ       32(AX), Z2
-	VSUBPD.BCST     (CX), Z0, Z3
-	VMULPD          Z3, Z3, Z3
-	VMULPD.BCST     (DX), Z3, Z3
-	VPERMPD         Z3, Z1, Z4
-	VPSRLQ          $0x02, Z1, Z1
-	VPERMPD         Z3, Z2, Z3
-	VPSRLQ          $0x02, Z2, Z2
-	VSUBPD.BCST     8(CX), Z0, Z5
-	VMULPD          Z5, Z5, Z5
-	VMULPD.BCST     8(DX), Z5, Z5
-	VPERMPD         Z5, Z1, Z6
-	VPSRLQ          $0x02, Z1, Z1
-	VPERMPD         Z5, Z2, Z5
-	VPSRLQ          $0x02, Z2, Z2
-	VADDPD          Z6, Z4, Z4
-	VADDPD          Z5, Z3, Z3
-	VSUBPD.BCST     16(CX), Z0, Z5
-	VMULPD          Z5, Z5, Z5
-	VMULPD.BCST     16(DX), Z5, Z5
-	VPERMPD         Z5, Z1, Z6
-	VPSRLQ          $0x02, Z1, Z1
-	VPERMPD         Z5, Z2, Z5
-	VPSRLQ          $0x02, Z2, Z2
-	VSUBPD.BCST     24(CX), Z0, Z7
-	VMULPD          Z7, Z7, Z7
-	VMULPD.BCST     24(DX), Z7, Z7
-	VPERMPD         Z7, Z1, Z8
-	VPSRLQ          $0x02, Z1, Z1
-	VPERMPD         Z7, Z2, Z7
-	VPSRLQ          $0x02, Z2, Z2
-	VADDPD          Z8, Z6, Z6
-	VADDPD          Z7, Z5, Z5
-	VADDPD          Z6, Z4, Z4
-	VADDPD          Z5, Z3, Z3
-	VSUBPD.BCST     32(CX), Z0, Z5
-	VMULPD          Z5, Z5, Z5
-	VMULPD.BCST     32(DX), Z5, Z5
-	VPERMPD         Z5, Z1, Z6
-	VPSRLQ          $0x02, Z1, Z1
-	VPERMPD         Z5, Z2, Z5
-	VPSRLQ          $0x02, Z2, Z2
-	VSUBPD.BCST     40(CX), Z0, Z7
-	VMULPD          Z7, Z7, Z7
-	VMULPD.BCST     40(DX), Z7, Z7
-	VPERMPD         Z7, Z1, Z8
-	VPSRLQ          $0x02, Z1, Z1
-	VPERMPD         Z7, Z2, Z7
-	VPSRLQ          $0x02, Z2, Z2
-	VADDPD          Z8, Z6, Z6
-	VADDPD          Z7, Z5, Z5
-	VADDPD          Z6, Z4, Z4
-	VADDPD          Z5, Z3, Z3
-	VSUBPD.BCST     48(CX), Z0, Z5
-	VMULPD          Z5, Z5, Z5
-	VMULPD.BCST     48(DX), Z5, Z5
-	VPERMPD         Z5, Z1, Z6
-	VPSRLQ          $0x02, Z1, Z1
-	VPERMPD         Z5, Z2, Z5
-	VPSRLQ          $0x02, Z2, Z2
-	VSUBPD.BCST     56(CX), Z0, Z0
-	VMULPD          Z0, Z0, Z0
-	VMULPD.BCST     56(DX), Z0, Z0
-	VPERMPD         Z0, Z1, Z7
-	VPSRLQ          $0x02, Z1, Z1
-	VPERMPD         Z0, Z2, Z0
-	VPSRLQ          $0x02, Z2, Z2
-	VADDPD          Z7, Z6, Z6
-	VADDPD          Z0, Z5, Z5
-	VADDPD          Z6, Z4, Z4
-	VADDPD          Z5, Z3, Z3
-	MOVQ            $0x7ff0000000000000, AX
-	VPBROADCASTQ    AX, Z1
-	VPMINUQ         Z1, Z4, Z4
-	VPMINUQ         Z1, Z3, Z3
-	VPMINUQ         Z4, Z3, Z0
-	VALIGNQ         $0x04, Z0, Z0, Z1
-	VPMINUQ         Z1, Z0, Z0
-	VALIGNQ         $0x02, Z0, Z0, Z1
-	VPMINUQ         Z1, Z0, Z0
-	VALIGNQ         $0x01, Z0, Z0, Z1
-	VPMINUQ         Z1, Z0, Z0
-	VPCMPEQQ        Z0, Z4, K1
-	VPCMPEQQ        Z0, Z3, K2
-	KUNPCKBW        K1, K2, K1
-	KMOVW           K1, AX
-	BSFL            AX, AX
-	MOVQ            index+0(FP), CX
-	MOVQ            AX, (CX)
+// func nearest8AVX2(octets *byte, n int, values *[8]float32, count int, per float64, signs int, even bool, near *uint32, coordinates *float64)
+// Requires: AVX, AVX2, CMOV, FMA3
+TEXT ·nearest8AVX2(SB), $10304-72
+	LEAQ         63(SP), AX
+	ANDQ         $-64, AX
+	MOVQ         signs+40(FP), CX
+	MOVQ         CX, DX
+	SHLQ         $0x3f, DX
+	VMOVQ        DX, X0
+	VPBROADCASTQ X0, Y0
+	MOVQ         values+16(FP), DX
+	VBROADCASTSS (DX), Y1
+	VCVTPS2PD    X1, Y1
+	VBROADCASTSD per+32(FP), Y2
+	MOVQ         $0x0000000000000000, DX
+	VMOVQ        DX, X3
+	VPBROADCASTQ X3, Y3
+	MOVQ         $0x3fe0000000000000, DX
+	VMOVQ        DX, X4
+	VPBROADCASTQ X4, Y4
+	MOVQ         $0x3ff0000000000000, DX
+	VMOVQ        DX, X5
+	VPBROADCASTQ X5, Y5
+	VBROADCASTSS count+24(FP), Y6
+	VCVTDQ2PD    X6, Y6
+	VSUBPD       Y5, Y6, Y6
+	MOVQ         octets+0(FP), DX
+	MOVQ         AX, BX
+	MOVQ         n+8(FP), SI
+
+sizes:
+	MOVQ         (DX), DI
+	MOVQ         8(DX), R8
+	VBROADCASTSD 16(DX), Y7
+	VDIVPD       Y7, Y5, Y7
+	VBROADCASTSD 24(DX), Y11
+	VMOVUPS      (DI), Y12
+	VCMPPD       $0x11, Y3, Y12, Y13
+	VANDNPD      Y12, Y0, Y12
+	VMULPD       Y7, Y12, Y12
+	VSUBPD       Y11, Y12, Y12
+	VMOVUPD      Y12, (BX)
+	VMOVUPS      32(DI), Y14
+	VCMPPD       $0x11, Y3, Y14, Y15
+	VANDNPD      Y14, Y0, Y14
+	VMULPD       Y7, Y14, Y7
+	VSUBPD       Y11, Y7, Y7
+	VMOVUPD      Y7, 32(BX)
+	VMOVMSKPD    Y13, DI
+	VMOVMSKPD    Y15, R9
+	SHLQ         $0x04, R9
+	ORQ          R9, DI
+	ANDQ         CX, DI
+	MOVB         DI, 52(DX)
+	VCVTPD2PSY   Y12, X8
+	VCVTPD2PSY   Y7, X7
+	VINSERTF128  $0x01, X7, Y8, Y8
+	VMOVUPS      Y8, 64(BX)
+	VMOVUPS      (R8), Y7
+	VMOVUPS      32(R8), Y11
+	VCVTPD2PSY   Y7, X9
+	VCVTPD2PSY   Y11, X7
+	VINSERTF128  $0x01, X7, Y9, Y9
+	VMOVUPS      Y9, 96(BX)
+	CMPQ         16(DX), $+0
+	SETLT        53(DX)
+	ADDQ         $+56, DX
+	ADDQ         $+320, BX
+	DECQ         SI
+	JNZ          sizes
+	MOVQ         octets+0(FP), CX
+	MOVQ         AX, DX
+	MOVQ         n+8(FP), BX
+
+cells:
+	VMOVUPS      (DX), Y0
+	VSUBPD       Y1, Y0, Y0
+	VMULPD       Y2, Y0, Y0
+	VADDPD       Y4, Y0, Y0
+	VMAXPD       Y3, Y0, Y0
+	VMINPD       Y6, Y0, Y0
+	VMOVUPS      32(DX), Y5
+	VSUBPD       Y1, Y5, Y5
+	VMULPD       Y2, Y5, Y5
+	VADDPD       Y4, Y5, Y5
+	VMAXPD       Y3, Y5, Y5
+	VMINPD       Y6, Y5, Y5
+	VCVTTPD2DQY  Y0, X10
+	VCVTTPD2DQY  Y5, X0
+	VINSERTF128  $0x01, X0, Y10, Y10
+	VMOVUPS      Y10, 128(DX)
+	ADDQ         $+56, CX
+	ADDQ         $+320, DX
+	DECQ         BX
+	JNZ          cells
+	CMPB         even+48(FP), $0x00
+	JEQ          anySigns
+	MOVQ         values+16(FP), CX
+	VBROADCASTSS (CX), Y0
+	VCVTPS2PD    X0, Y0
+	MOVQ         values+16(FP), CX
+	VMOVUPS      (CX), Y1
+	MOVQ         octets+0(FP), CX
+	MOVQ         AX, DX
+	MOVQ         n+8(FP), BX
+
+costs:
+	MOVQ         8(CX), SI
+	VMOVUPS      128(DX), Y2
+	VPERMPS      Y1, Y2, Y2
+	VMOVUPS      (DX), Y3
+	VCVTPS2PD    X2, Y4
+	VSUBPD       Y4, Y3, Y4
+	VADDPD       Y0, Y3, Y3
+	VMULPD       Y3, Y3, Y3
+	VMULPD       Y4, Y4, Y4
+	VSUBPD       Y4, Y3, Y3
+	VMULPD       (SI), Y3, Y3
+	VMOVUPD      Y3, 192(DX)
+	VEXTRACTF128 $0x01, Y2, X2
+	VMOVUPS      32(DX), Y3
+	VCVTPS2PD    X2, Y2
+	VSUBPD       Y2, Y3, Y2
+	VADDPD       Y0, Y3, Y3
+	VMULPD       Y3, Y3, Y3
+	VMULPD       Y2, Y2, Y2
+	VSUBPD       Y2, Y3, Y2
+	VMULPD       32(SI), Y2, Y2
+	VMOVUPD      Y2, 224(DX)
+	ADDQ         $+56, CX
+	ADDQ         $+320, DX
+	DECQ         BX
+	JNZ          costs
+	MOVQ         octets+0(FP), CX
+	MOVQ         AX, DX
+	MOVQ         n+8(FP), BX
+
+signs:
+	VMOVUPS    192(DX), Y0
+	VMOVUPS    224(DX), Y1
+	VMINPD     Y1, Y0, Y2
+	VPERM2F128 $0x01, Y2, Y2, Y3
+	VMINPD     Y3, Y2, Y2
+	VPSHUFD    $0x4e, Y2, Y3
+	VMINPD     Y3, Y2, Y2
+	VCMPPD     $0x1a, Y2, Y0, Y0
+	VCMPPD     $0x1a, Y2, Y1, Y1
+	VMOVMSKPD  Y0, SI
+	VMOVMSKPD  Y1, DI
+	SHLQ       $0x04, DI
+	ORQ        DI, SI
+	BSFQ       SI, SI
+	MOVBQZX    52(CX), R9
+	XORQ       DI, DI
+	TESTB      R9, R9
+	SETPC      DI
+	MOVQ       R9, R8
+	BTCQ       SI, R8
+	TESTQ      DI, DI
+	CMOVQNE    R8, R9
+	MOVB       R9, 52(CX)
+	LEAQ       -1(DI), R8
+	ANDL       R8, 128(DX)(SI*4)
+	SHLQ       $0x1f, DI
+	XORL       DI, 64(DX)(SI*4)
+	XORL       DI, 4(DX)(SI*8)
+	ADDQ       $+56, CX
+	ADDQ       $+320, DX
+	DECQ       BX
+	JNZ        signs
+
+anySigns:
+	MOVQ         count+24(FP), CX
+	MOVQ         $0x00000001, DX
+	MOVL         DX, 192(AX)
+	IMULQ        CX, DX
+	MOVL         DX, 196(AX)
+	IMULQ        CX, DX
+	MOVL         DX, 200(AX)
+	IMULQ        CX, DX
+	MOVL         DX, 204(AX)
+	IMULQ        CX, DX
+	MOVL         DX, 208(AX)
+	IMULQ        CX, DX
+	MOVL         DX, 212(AX)
+	IMULQ        CX, DX
+	MOVL         DX, 216(AX)
+	IMULQ        CX, DX
+	MOVL         DX, 220(AX)
+	IMULQ        CX, DX
+	VMOVUPS      192(AX), Y0
+	MOVQ         values+16(FP), CX
+	MOVQ         $0x7fffffff7fffffff, DX
+	VMOVQ        DX, X1
+	VPBROADCASTQ X1, Y1
+	VANDPS       (CX), Y1, Y2
+	VPERM2F128   $0x01, Y2, Y2, Y3
+	VMAXPS       Y3, Y2, Y2
+	VPSHUFD      $0x4e, Y2, Y3
+	VMAXPS       Y3, Y2, Y2
+	VPSHUFD      $0xb1, Y2, Y3
+	VMAXPS       Y3, Y2, Y2
+	MOVQ         $0x2180000021800000, CX
+	VMOVQ        CX, X3
+	VPBROADCASTQ X3, Y3
+	MOVQ         $0x3600000036000000, CX
+	VMOVQ        CX, X4
+	VPBROADCASTQ X4, Y4
+	MOVQ         octets+0(FP), CX
+	MOVQ         AX, DX
+	MOVQ         n+8(FP), BX
+
+margins:
+	VPMADDWD   128(DX), Y0, Y5
+	VPERM2F128 $0x01, Y5, Y5, Y6
+	VPADDD     Y6, Y5, Y5
+	VPSHUFD    $0x4e, Y5, Y6
+	VPADDD     Y6, Y5, Y5
+	VPSHUFD    $0xb1, Y5, Y6
+	VPADDD     Y6, Y5, Y5
+	VPSLLD     $0x06, Y5, Y5
+	VMOVUPS    Y5, 128(DX)
+	VANDPS     64(DX), Y1, Y5
+	VADDPS     Y2, Y5, Y5
+	VMULPS     Y5, Y5, Y5
+	VADDPS     96(DX), Y3, Y6
+	VMULPS     Y6, Y5, Y5
+	VPERM2F128 $0x01, Y5, Y5, Y6
+	VADDPS     Y6, Y5, Y5
+	VPSHUFD    $0x4e, Y5, Y6
+	VADDPS     Y6, Y5, Y5
+	VPSHUFD    $0xb1, Y5, Y6
+	VADDPS     Y6, Y5, Y5
+	VMULPS     Y4, Y5, Y5
+	VMOVUPS    Y5, 160(DX)
+	ADDQ       $+56, CX
+	ADDQ       $+320, DX
+	DECQ       BX
+	JNZ        margins
+	MOVQ       near+56(FP), CX
+	MOVQ       values+16(FP), DX
+	VMOVUPS    (DX), Y0
+	MOVQ       octets+0(FP), DX
+	MOVQ       AX, BX
+	MOVQ       n+8(FP), SI
+
+errors:
+	MOVL         128(BX), DI
+	ADDQ         CX, DI
+	VMOVUPS      (DI), Y1
+	VMOVUPS      32(DI), Y2
+	VBROADCASTSS 64(BX), Y3
+	VSUBPS       Y3, Y0, Y3
+	VMULPS       Y3, Y3, Y3
+	VBROADCASTSS 96(BX), Y4
+	VPERMILPS    Y1, Y3, Y5
+	VMULPS       Y4, Y5, Y5
+	VPERMILPS    Y2, Y3, Y3
+	VMULPS       Y4, Y3, Y3
+	VBROADCASTSS 68(BX), Y4
+	VSUBPS       Y4, Y0, Y4
+	VMULPS       Y4, Y4, Y4
+	VBROADCASTSS 100(BX), Y6
+	VPSRLD       $0x02, Y1, Y1
+	VPERMILPS    Y1, Y4, Y7
+	VFMADD231PS  Y7, Y6, Y5
+	VPSRLD       $0x02, Y2, Y2
+	VPERMILPS    Y2, Y4, Y4
+	VFMADD231PS  Y4, Y6, Y3
+	VBROADCASTSS 72(BX), Y4
+	VSUBPS       Y4, Y0, Y4
+	VMULPS       Y4, Y4, Y4
+	VBROADCASTSS 104(BX), Y6
+	VPSRLD       $0x02, Y1, Y1
+	VPERMILPS    Y1, Y4, Y7
+	VFMADD231PS  Y7, Y6, Y5
+	VPSRLD       $0x02, Y2, Y2
+	VPERMILPS    Y2, Y4, Y4
+	VFMADD231PS  Y4, Y6, Y3
+	VBROADCASTSS 76(BX), Y4
+	VSUBPS       Y4, Y0, Y4
+	VMULPS       Y4, Y4, Y4
+	VBROADCASTSS 108(BX), Y6
+	VPSRLD       $0x02, Y1, Y1
+	VPERMILPS    Y1, Y4, Y7
+	VFMADD231PS  Y7, Y6, Y5
+	VPSRLD       $0x02, Y2, Y2
+	VPERMILPS    Y2, Y4, Y4
+	VFMADD231PS  Y4, Y6, Y3
+	VBROADCASTSS 80(BX), Y4
+	VSUBPS       Y4, Y0, Y4
+	VMULPS       Y4, Y4, Y4
+	VBROADCASTSS 112(BX), Y6
+	VPSRLD       $0x02, Y1, Y1
+	VPERMILPS    Y1, Y4, Y7
+	VFMADD231PS  Y7, Y6, Y5
+	VPSRLD       $0x02, Y2, Y2
+	VPERMILPS    Y2, Y4, Y4
+	VFMADD231PS  Y4, Y6, Y3
+	VBROADCASTSS 84(BX), Y4
+	VSUBPS       Y4, Y0, Y4
+	VMULPS       Y4, Y4, Y4
+	VBROADCASTSS 116(BX), Y6
+	VPSRLD       $0x02, Y1, Y1
+	VPERMILPS    Y1, Y4, Y7
+	VFMADD231PS  Y7, Y6, Y5
+	VPSRLD       $0x02, Y2, Y2
+	VPERMILPS    Y2, Y4, Y4
+	VFMADD231PS  Y4, Y6, Y3
+	VBROADCASTSS 88(BX), Y4
+	VSUBPS       Y4, Y0, Y4
+	VMULPS       Y4, Y4, Y4
+	VBROADCASTSS 120(BX), Y6
+	VPSRLD       $0x02, Y1, Y1
+	VPERMILPS    Y1, Y4, Y7
+	VFMADD231PS  Y7, Y6, Y5
+	VPSRLD       $0x02, Y2, Y2
+	VPERMILPS    Y2, Y4, Y4
+	VFMADD231PS  Y4, Y6, Y3
+	VBROADCASTSS 92(BX), Y4
+	VSUBPS       Y4, Y0, Y4
+	VMULPS       Y4, Y4, Y4
+	VBROADCASTSS 124(BX), Y6
+	VPSRLD       $0x02, Y1, Y1
+	VPERMILPS    Y1, Y4, Y1
+	VFMADD231PS  Y1, Y6, Y5
+	VPSRLD       $0x02, Y2, Y2
+	VPERMILPS    Y2, Y4, Y1
+	VFMADD231PS  Y1, Y6, Y3
+	VMOVUPS      Y5, 192(BX)
+	VMOVUPS      Y3, 224(BX)
+	ADDQ         $+56, DX
+	ADDQ         $+320, BX
+	DECQ         SI
+	JNZ          errors
+	MOVQ         near+56(FP), CX
+	MOVQ         octets+0(FP), DX
+	MOVQ         AX, BX
+	MOVQ         n+8(FP), SI
+
+best:
+	VMOVUPS      192(BX), Y0
+	VMOVUPS      224(BX), Y1
+	VMINPS       Y1, Y0, Y2
+	VPERM2F128   $0x01, Y2, Y2, Y3
+	VMINPS       Y3, Y2, Y2
+	VPSHUFD      $0x4e, Y2, Y3
+	VMINPS       Y3, Y2, Y2
+	VPSHUFD      $0xb1, Y2, Y3
+	VMINPS       Y3, Y2, Y2
+	VBROADCASTSS 160(BX), Y3
+	VADDPS       Y3, Y2, Y2
+	VCMPPS       $0x1a, Y2, Y0, Y0
+	VCMPPS       $0x1a, Y2, Y1, Y1
+	VMOVMSKPS    Y0, DI
+	VMOVMSKPS    Y1, R8
+	SHLQ         $0x08, R8
+	ORQ          R8, DI
+	LEAQ         -1(DI), R8
+	TESTQ        DI, R8
+	SETNE        R8
+	ORB          R8, 53(DX)
+	ORQ          $0x00008000, DI
+	BSFQ         DI, DI
+	MOVL         128(BX), R8
+	ADDQ         CX, R8
+	MOVWQZX      2(R8)(DI*4), DI
+	MOVL         DI, 48(DX)
+	ADDQ         $+56, DX
+	ADDQ         $+320, BX
+	DECQ         SI
+	JNZ          best
+	MOVQ         coordinates+64(FP), CX
+	MOVQ         octets+0(FP), DX
+	MOVQ         n+8(FP), BX
+
+sums:
+	MOVQ         8(DX), SI
+	VBROADCASTSD 24(DX), Y0
+	VXORPD       X1, X1, X1
+	MOVWQZX      48(DX), DI
+	IMUL3Q       $0x00000040, DI, DI
+	VADDPD       (CX)(DI*1), Y0, Y2
+	VMULPD       (SI), Y2, Y3
+	VADDPD       (AX), Y0, Y4
+	VMULPD       Y4, Y3, Y4
+	VMULPD       Y2, Y3, Y2
+	VUNPCKLPD    Y2, Y4, Y3
+	VUNPCKHPD    Y2, Y4, Y2
+	VADDPD       X3, X1, X1
+	VADDPD       X2, X1, X1
+	VEXTRACTF128 $0x01, Y3, X3
+	VADDPD       X3, X1, X1
+	VEXTRACTF128 $0x01, Y2, X2
+	VADDPD       X2, X1, X1
+	VADDPD       32(CX)(DI*1), Y0, Y2
+	VMULPD       32(SI), Y2, Y3
+	VADDPD       32(AX), Y0, Y0
+	VMULPD       Y0, Y3, Y0
+	VMULPD       Y2, Y3, Y2
+	VUNPCKLPD    Y2, Y0, Y3
+	VUNPCKHPD    Y2, Y0, Y0
+	VADDPD       X3, X1, X1
+	VADDPD       X0, X1, X1
+	VEXTRACTF128 $0x01, Y3, X3
+	VADDPD       X3, X1, X1
+	VEXTRACTF128 $0x01, Y0, X0
+	VADDPD       X0, X1, X1
+	VMULSD       16(DX), X1, X1
+	VMOVUPD      X1, 32(DX)
+	ADDQ         $+56, DX
+	ADDQ         $+320, AX
+	DECQ         BX
+	JNZ          sums
+	VZEROUPPER
+	RET
+
+// func leastErrorsAVX2(scales *[4]float64, n int, roundings *float64, count int)
+// Requires: AVX, AVX2
+TEXT ·leastErrorsAVX2(SB), NOSPLIT, $0-32
+	MOVQ         scales+0(FP), AX
+	MOVQ         n+8(FP), CX
+	MOVQ         $0x7ff0000000000000, DX
+	VMOVQ        DX, X0
+	VPBROADCASTQ X0, Y0
+
+scales:
+	VMOVUPS (AX), Y1
+	VMOVUPD Y0, Y2
+	MOVQ    roundings+16(FP), DX
+	MOVQ    count+24(FP), BX
+
+roundings:
+	VBROADCASTSD (DX), Y3
+	VBROADCASTSD 8(DX), Y4
+	VMULPD       Y4, Y1, Y4
+	VADDPD       Y3, Y3, Y3
+	VSUBPD       Y3, Y4, Y3
+	VMULPD       Y3, Y1, Y3
+	VMINPD       Y3, Y2, Y4
+	VMINPD       Y2, Y3, Y2
+	VORPD        Y4, Y2, Y2
+	ADDQ         $+16, DX
+	DECQ         BX
+	JNZ          roundings
+	VMOVUPD      Y2, (AX)
+	ADDQ         $+32, AX
+	DECQ         CX
+	JNZ          scales
 	VZEROUPPER
 	RET
 

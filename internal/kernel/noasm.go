@@ -173,12 +173,16 @@ func (v variant) errTrials(sums *[8]float64, x, importance *float64, n int, scal
 	errTrialsGo(sums, x, importance, n, scale, inverse, offset, low, top, table)
 }
 
-func (v variant) nearest4(index *int, points *[16]uint32, values *[8]float64, x, importance *[4]float64) {
-	nearest4Go(index, points, values, x, importance)
+func (v variant) nearest4(octets *byte, n int, values *[8]float32, count int, per float64, signs int, even bool, near *uint32, coordinates *float64) {
+	nearest4Go(octets, n, values, count, per, signs, even, near, coordinates)
 }
 
-func (v variant) nearest8(index *int, points *[16]uint32, values *[8]float64, x, importance *[8]float64) {
-	nearest8Go(index, points, values, x, importance)
+func (v variant) nearest8(octets *byte, n int, values *[8]float32, count int, per float64, signs int, even bool, near *uint32, coordinates *float64) {
+	nearest8Go(octets, n, values, count, per, signs, even, near, coordinates)
+}
+
+func (v variant) leastErrors(scales *[4]float64, n int, roundings *float64, count int) {
+	leastErrorsGo(scales, n, roundings, count)
 }
 
 func (v variant) peak(steps int, x float32) {
