@@ -29,7 +29,7 @@ import (
 // to write the best models so far. See [ErrUsage] and [ErrModelNotFound] for the kinds of errors.
 func Compress(ctx context.Context, job Job, o Options) (_ Result, err error) {
 	defer classify(&err, job.fieldNames())
-	progress := &overallProgress{report: o.Progress, quick: job.Quick}
+	progress := newOverallProgress(o.Progress, job.Quick)
 	o.Progress = progress.update
 	rs, err := o.resolver(job.fieldNames())
 	if err != nil {
@@ -62,6 +62,9 @@ func Compress(ctx context.Context, job Job, o Options) (_ Result, err error) {
 	done, err := rs.Begin(ctx, &p) // only now, since whoever had the run may have finished it
 	if err != nil {
 		return Result{}, err
+	}
+	if !done && progress.report != nil {
+		progress.count(ctx, rs, p)
 	}
 	err = carryOut(ctx, rs, p, done, o.Client)
 	result, unread := resultOf(p, sizes)

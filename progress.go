@@ -1,9 +1,18 @@
 package paretopress
 
 import (
+	"context"
+	"slices"
 	"sync"
 
+	"gonum.org/v1/gonum/floats"
+
+	"github.com/paretopress/paretopress/evalworker/forecast"
+	"github.com/paretopress/paretopress/evalworker/results"
+	"github.com/paretopress/paretopress/internal/app/resolve"
 	"github.com/paretopress/paretopress/internal/app/ui"
+	"github.com/paretopress/paretopress/internal/workload"
+	"github.com/paretopress/paretopress/space"
 	"github.com/paretopress/paretopress/workflows"
 )
 
@@ -19,8 +28,8 @@ type Progress struct {
 	// Note describes the current work for people. It may be empty.
 	Note string
 	// Overall is the completed fraction of a call of [Compress]. It never decreases, and it is 1 only
-	// in the last report of a successful call. It assumes typical proportions between the steps, so
-	// it suits a progress bar but does not predict the remaining time. Other functions leave it 0.
+	// in the last report of a successful call. It weights the steps as [Forecast] does, but some
+	// end early or have no forecast, so it suits a progress bar only. Other functions leave it 0.
 	Overall float64
 }
 
@@ -43,63 +52,60 @@ const (
 	StepDisconnected = "disconnected"                 // seconds without the Temporal server
 )
 
-// The stages of a run, in order. Unlike a step, a stage occurs only once.
-const (
-	stageDownload = iota
-	stagePrepare
-	stageCalibrate
-	stageCosts
-	stageQuantize
-	stageWrite // A quick job ends here.
-	stageSearch
-	stageRefine
-	stageMeasure
-	stageHeal
-	stageCheck
-)
-
-// stageStarts says where each stage begins on an arbitrary scale, and where the last one ends.
-var stageStarts = [...]float64{0, 10, 15, 65, 85, 110, 116, 146, 246, 280, 295, 315}
+// stages has the step of each stage of a run, in order. Unlike a step, a stage occurs only once.
+var stages = []string{
+	StepDownload, StepPrepare, StepBuildLevels, StepMeasureCosts, StepBuildLevels, StepWriteFiles,
+	StepSearch, StepRefine, StepEvaluate, StepTrain, StepCheckFiles,
+}
 
 // overallProgress adds [Progress.Overall] to the reports of one call.
 type overallProgress struct {
 	mu     sync.Mutex
 	report func(Progress) // may be nil
-	quick  bool
+	work   []float64      // of each stage that the job has
 	stage  int
+	began  float64 // the overall progress when the stage began
 	last   Progress
+}
+
+// newOverallProgress returns a progress whose stages are equal until they are counted.
+func newOverallProgress(report func(Progress), quick bool) *overallProgress {
+	n := len(stages)
+	if quick {
+		n = slices.Index(stages, StepSearch)
+	}
+	return &overallProgress{report: report, work: slices.Repeat([]float64{1}, n)}
+}
+
+// count finds the work of the stages of a run.
+func (o *overallProgress) count(ctx context.Context, rs *resolve.Resolver, p resolve.RunPlan) {
+	job, searched := p.Job, p.Searched.Space
+	ck, err := rs.OpenAny(ctx, job.Model)
+	if err == nil && searched == nil { // The run is being resumed.
+		searched, _, err = space.Of(ck, job)
+	}
+	if err != nil { // The run reports this itself.
+		return
+	}
+	planned, refinement := forecast.WorkOf(job, ck.Config()), 0.0
+	calibration, costs, quantization, writing := planned.Stages(ck.Config()).Initial(max(1, len(job.Files())))
+	if job.Refines() {
+		refinement = workload.Refinement(ck.Config(), job, int(job.RefineTokens()))
+	}
+	measuring := float64(results.TokenBudget(job, searched, int(planned.Tokens)/job.SeqLen, 0))
+	u := workload.UncountedShare * (calibration + costs + quantization + writing)
+	copy(o.work, []float64{u, u, calibration, costs, quantization, writing, u, refinement, measuring, u, u})
 }
 
 // stageOf returns the stage that a step belongs to at this point of the run, or -1 for none.
 func (o *overallProgress) stageOf(step string) int {
-	switch step {
-	case StepDownload:
-		return stageDownload
-	case StepPrepare:
-		return stagePrepare
-	case StepBuildLevels:
-		if o.stage < stageCosts {
-			return stageCalibrate
-		}
-		return stageQuantize
-	case StepMeasureCosts:
-		return stageCosts
-	case StepWriteFiles:
-		return stageWrite
-	case StepSearch:
-		return stageSearch
-	case StepRefine:
-		return stageRefine
-	case workflows.ActivityFinalists:
-		return stageMeasure
-	case StepEvaluate:
-		if o.stage >= stageRefine {
-			return stageMeasure
-		}
-	case StepTrain:
-		return stageHeal
-	case StepCheckFiles:
-		return stageCheck
+	if step == workflows.ActivityFinalists {
+		step = StepEvaluate
+	} else if step == StepEvaluate && o.stage < slices.Index(stages, StepRefine) { // The search evaluates too.
+		return -1
+	}
+	if ahead := slices.Index(stages[o.stage:len(o.work)], step); ahead >= 0 {
+		return o.stage + ahead
 	}
 	return -1
 }
@@ -120,13 +126,12 @@ func (o *overallProgress) update(p Progress) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	p.Overall = o.last.Overall
-	if stage := o.stageOf(p.Step); stage >= o.stage {
-		o.stage = stage
-		from, to, end := stageStarts[stage], stageStarts[stage+1], stageStarts[stageCheck+1]
-		if o.quick {
-			end = stageStarts[stageWrite+1]
-		}
-		p.Overall = max(p.Overall, min(0.99, (from+(to-from)*partOfStage(p))/end))
+	if stage := o.stageOf(p.Step); stage > o.stage {
+		o.stage, o.began = stage, p.Overall
+	}
+	if p.Step == stages[o.stage] { // A stage takes its share of what the earlier ones have left.
+		share := (1 - o.began) * o.work[o.stage] / floats.Sum(o.work[o.stage:])
+		p.Overall = max(p.Overall, min(0.99, o.began+share*partOfStage(p)))
 	}
 	o.send(p)
 }

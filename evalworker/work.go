@@ -3,7 +3,7 @@ package evalworker
 import (
 	"github.com/paretopress/paretopress/evalworker/corpus"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
-	"github.com/paretopress/paretopress/evalworker/price"
+	"github.com/paretopress/paretopress/evalworker/forecast"
 	"github.com/paretopress/paretopress/evalworker/results"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/internal/jobdir"
@@ -20,21 +20,11 @@ func workOf(r *rundir.Run, c model.Config) payload.Work {
 	if !evaluator.InEngine(c) || job.Evaluator == jobs.EvaluatorLlama || job.Task != "" || job.Measures() {
 		return payload.Work{}
 	}
-	var stored, active int64 // parameters in blocks; a token uses only some of the experts
-	for _, m := range c.BranchModules() {
-		stored += int64(m.Rows) * int64(m.Cols)
-		active += int64(c.ActiveWeights(m))
-	}
-	scored := active + int64(c.Vocab)*int64(c.Hidden)
-	w := payload.Work{Window: int64(p.SeqLen)}
-	// Factoring the Gram matrices about doubles the time of a block. Experts take a quicker method.
-	w.Blocks = results.BuiltTokens * (2*active + (stored-active)/8) / scored
-	w.Head = results.BuiltTokens * max(0, r.Space.Params()-stored) / scored
-	if p.OnDemand() && p.Imatrix == "" && job.Memory == "" { // Other runs have other steps before their file.
-		// Factoring dominates for large matrices. For small ones, the samples outweigh a whole model.
-		samples := max(results.BuiltTokens/2, results.BuiltTokens*sampledParameters(r.Space, c)/scored)
-		w.Calibration = w.Window*int64(len(p.Calibration)) + samples
-		w.Costs = 2 * price.SampleWindows * w.Window // forward and backward
+	planned := forecast.WorkOf(job, c)
+	planned.Tokens = int64(p.SeqLen * len(p.Calibration)) // The text may be shorter than the job allows.
+	w := planned.Stages(c)
+	if !p.OnDemand() || p.Imatrix != "" || job.Memory != "" { // These runs have other steps before their file.
+		w.Calibration, w.Costs = 0, 0
 	}
 	w.Finalists = results.TokenBudget(job, r.Space, len(p.Calibration), 0)
 	// A finished run that is resumed keeps the scores of its baselines, and measures only its new files.
@@ -64,15 +54,6 @@ func hasScore(r *rundir.Run, ask rundir.Ask, t search.Trial, part corpus.Windows
 	}
 	_, ok, err := r.ReadScore(digest)
 	return err == nil && ok
-}
-
-// sampledParameters estimates how many parameters are quantized to find the KL costs of all levels.
-func sampledParameters(s *search.Space, c model.Config) (n int64) {
-	levels := s.MostLevels()
-	for _, m := range c.BranchModules() {
-		n += int64(levels * min(m.Rows, price.SampleRows) * m.Cols)
-	}
-	return n
 }
 
 // workOfGroups returns the work of each group of finalists. A level counts for the first group that

@@ -16,6 +16,8 @@ import (
 	"github.com/paretopress/paretopress/evalworker/selftext"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/workload"
+	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
 
@@ -105,7 +107,7 @@ func MeasureIn(ctx context.Context, h *host.Host, job jobs.Run, searched inputs.
 	out.Levels += time.Duration(2*score.CheckWindows*len(job.Files())) * each
 	var tokens int64
 	if evaluator.InEngine(s.Config()) {
-		out.Refine = refineTime(job, o.Split.Calibration.Len(), each)
+		out.Refine = refineTime(job, s.Config(), o.Split.Calibration.Len()*job.SeqLen, each/time.Duration(job.SeqLen))
 	}
 	if evaluator.InEngine(s.Config()) || !r.Prepared.OnDemand() {
 		out.Search, tokens = searchTime(job, each)
@@ -141,30 +143,20 @@ func searchTime(job jobs.Run, each time.Duration) (took time.Duration, tokens in
 	return took, min(job.Budget, int64(float64(took)/float64(max(each, 1))*float64(job.SeqLen)))
 }
 
-// The time to refine, in times of scoring as many tokens: for the gradients, which all answers
-// share, and for each answer.
-const (
-	gradientPasses = 2
-	refinePasses   = 4
-)
-
-// refineTime returns how long refining takes, given the windows that the job calibrates on and the
+// refineTime returns how long refinement takes, given the tokens that the job calibrates on and the
 // time to score one.
-func refineTime(job jobs.Run, windows int, each time.Duration) time.Duration {
+func refineTime(job jobs.Run, c model.Config, tokens int, each time.Duration) time.Duration {
 	switch {
 	case !job.Refines():
 		return 0
 	case job.Refine != jobs.RefineAuto:
-		windows = int(job.RefineTokens()) / job.SeqLen
+		tokens = int(job.RefineTokens())
 	}
-	answers := max(1, len(job.Sizes))
-	round := func(windows int) time.Duration {
-		return each * time.Duration(windows*(gradientPasses+answers*refinePasses)+(1+2*answers)*jobs.MinWindows)
-	}
+	round := func(tokens int) time.Duration { return each * time.Duration(workload.Refinement(c, job, tokens)) }
 	if job.Time > 0 {
-		return min(job.Time, round(windows)+round(jobs.MostRefineTokens/job.SeqLen))
+		return min(job.Time, round(tokens)+round(jobs.MostRefineTokens))
 	}
-	return round(windows)
+	return round(tokens)
 }
 
 // openText opens the text of a job for a forecast. If the model is to write one, and has not done

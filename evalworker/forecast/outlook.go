@@ -10,27 +10,13 @@ import (
 	"github.com/paretopress/paretopress/evalworker/inputs"
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/evalworker/results"
-	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/export"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/workload"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/search"
-)
-
-// What the work to the first file comes to, for [Ahead]. Products are counted in floating-point
-// operations, two for each multiplication that is added.
-const (
-	gradientTokens = price.SampleWindows * 512    // that prices are read from, each forward and backward
-	checkTokens    = 3 * score.CheckWindows * 256 // that a file is compared on with its levels
-	factorings     = 2                            // of each input
-	usualSpeed     = 0.75                         // of products whose operands do not fit in the cache, relative to [ProductSpeed]
-	factorSpeed    = 0.7                          // relative to the speed of products
-	feedbackOps    = 3                            // for each weight and column: error feedback, and a pass of descent
-	feedbackSpeed  = 0.75                         // relative to the speed of products
-	usualTime      = 250e-9                       // seconds per weight, if [WeightTime] was not measured
-	expertShare    = 0.25                         // of that time, for the shorter search that experts get
-	sampledLevels  = 12                           // at which some rows of each matrix are quantized, for their KL costs
+	"github.com/paretopress/paretopress/workflows/payload"
 )
 
 // What the process holds, for [Ahead].
@@ -56,6 +42,7 @@ type Outlook struct {
 	Memory int64         // bytes of the process, without caches and the mapped model
 
 	decoded int64 // bytes of the weights in float32, without experts, which are never cached
+	config  *model.Config
 }
 
 // PeakMemory estimates the most bytes that the process takes if no memory limit interferes, given
@@ -73,16 +60,41 @@ type Work struct {
 	Threads int     // that compute
 	Speed   float64 // operations that one of them does in a second, as [ProductSpeed] measures it; 0: times are not known
 
-	// WeightTime is the result of [WeightTime] in seconds. If it is 0, a fast CPU is assumed.
+	// WeightTime is the result of [WeightTime] in seconds. If it is 0, a typical CPU is assumed.
 	WeightTime float64
 
-	lateScales bool // See [builder.Builder.LateScales].
+	lateScales           bool // See [builder.Builder.LateScales].
+	window, types, files int  // These are 0 if they are not known.
+}
+
+func (w Work) job() workload.Job {
+	return workload.Job{
+		Tokens: w.Tokens, Window: w.window, Types: w.types, LateScales: w.lateScales,
+		Speed: w.Speed, WeightTime: w.WeightTime,
+	}
+}
+
+// Stages returns the work of the stages until the initial file, as [Ahead] counts it. Their
+// proportions depend on the CPU, so it times the CPU for a third of a second if w has no Speed and
+// the run is long enough for that to matter.
+func (w Work) Stages(c model.Config) payload.Work {
+	const longRun = 1e12 // operations for a pass over the calibration data
+	if w.Speed == 0 && workload.TokenOps(c)*float64(w.Tokens) > longRun {
+		w.Speed, w.WeightTime = ProductSpeed(), WeightTime(w.bits(c))
+	}
+	return workload.Count(c, w.job())
+}
+
+// bits returns the average bits per weight of the job's files.
+func (w Work) bits(c model.Config) float64 {
+	return 8 * float64(w.Size) / float64(max(1, w.files)) / float64(c.Parameters())
 }
 
 // WorkOf returns the work of a job on a model, without the speed of the machine.
 func WorkOf(job jobs.Run, c model.Config) Work {
 	experts := inputs.ExpertsVersion(job, c)
 	w := Work{Tokens: inputs.CalibrationTokens(job, c, experts), lateScales: experts == builder.LateScalesVersion}
+	w.window, w.types, w.files = job.SeqLen, len(job.Types), len(job.Files())
 	if job = inputs.WithGeneral(job); job.WritesText() {
 		o := inputs.TextOptions(job)
 		w.Writes = int64(o.Texts) * int64(o.Tokens)
@@ -109,51 +121,24 @@ func WorkOf(job jobs.Run, c model.Config) Work {
 // Ahead estimates what a run will take on a model that is not there yet: to calibrate, to price
 // levels from gradients and to build the levels of the first file.
 func Ahead(c model.Config, w Work) Outlook {
-	var weights, experts, samples, products, squares, cubes float64 // sums over matrices and distinct inputs
-	input := func(cols, summed, factored int) {
-		n := float64(cols)
-		squares, cubes = squares+float64(summed)*n*n, cubes+float64(factored)*n*n*n
-	}
+	out := Outlook{Files: 2 * w.Size, Memory: memoryAhead(c, w.Tokens), decoded: 4 * c.Parameters(), config: &c}
+	out.Inputs = builder.InputBytes(level.LatestEdition, c) + builder.ExpertInputBytes(c, int(w.Tokens))
 	for _, m := range c.BranchModules() {
-		weights += float64(c.ActiveWeights(m))
-		stack := m.Count > 1
-		sampled := float64(sampledLevels * min(m.Rows, price.SampleRows) * m.Cols)
-		if stack {
-			experts += float64(m.Rows) * float64(m.Cols)
-			sampled *= expertShare
-		}
-		samples += sampled
-		own := stack && evaluator.HasOwnGrams(c.Experts, m.Cols, int(w.Tokens))
-		if stack && m.Last() && !own { // rounded without feedback
-			continue
-		}
-		feedback := float64(m.Rows) * float64(m.Cols) * float64(m.Cols)
-		if stack && (!own || w.lateScales) { // without descent
-			feedback /= feedbackOps
-		}
-		products += feedback
-		if own && builder.ReadsFirst(m) {
-			input(m.Cols, c.Experts.Used, m.Count)
-		} else if builder.ReadsFirst(m) {
-			input(m.Cols, 1, 1)
+		if m.Count > 1 {
+			out.decoded -= 4 * int64(m.Rows) * int64(m.Cols)
 		}
 	}
-	input(c.Hidden, 1, 1) // of the head
-	out := Outlook{Inputs: builder.InputBytes(level.LatestEdition, c) + builder.ExpertInputBytes(c, int(w.Tokens)), Files: 2 * w.Size, Memory: memoryAhead(c, w.Tokens)}
-	out.decoded = 4 * (c.Parameters() - int64(experts))
 	if w.Speed <= 0 {
 		return out
 	}
-	took := func(operations, seconds float64) time.Duration {
-		return time.Duration((operations/(usualSpeed*w.Speed) + seconds) / float64(max(1, w.Threads)) * float64(time.Second))
+	took := func(operations float64) time.Duration {
+		return time.Duration(w.job().Seconds(operations) / float64(max(1, w.Threads)) * float64(time.Second))
 	}
-	head, tokens := float64(c.Vocab)*float64(c.Hidden), float64(w.Tokens)
-	out.Text = took(2*(weights+head)*float64(w.Writes), 0)
-	text := 2*weights*tokens + squares*tokens + (weights+head)*(6*gradientTokens+2*checkTokens)
-	rounding := factorings*cubes/3/factorSpeed + feedbackOps*(products+head*float64(c.Hidden))/feedbackSpeed
-	quantized := float64(c.Parameters()) - (1-expertShare)*experts + samples
-	out.Levels = took(text+rounding, quantized*cmp.Or(w.WeightTime, usualTime))
-	out.Token = took(2*(weights+2*head), 0)
+	token := workload.TokenOps(c)
+	calibration, costs, quantization, writing := w.Stages(c).Initial(max(1, w.files))
+	out.Text = took(token * float64(w.Writes))
+	out.Levels = took(token * (calibration + costs + quantization + writing))
+	out.Token = took(token + 2*float64(c.Vocab)*float64(c.Hidden)) // with the original's predictions
 	return out
 }
 
@@ -178,7 +163,9 @@ func (o Outlook) Forecast(job jobs.Run, s *search.Space) Forecast {
 	}
 	var searched int64
 	f.Search, searched = searchTime(job, o.Token*time.Duration(job.SeqLen))
-	f.Refine = refineTime(job, int(job.CalibrationTokens)/job.SeqLen, o.Token*time.Duration(job.SeqLen))
+	if o.config != nil {
+		f.Refine = refineTime(job, *o.config, int(job.CalibrationTokens), o.Token)
+	}
 	f.HeldOut = o.Token * time.Duration(results.TokenBudget(job, s, int(job.CalibrationTokens)/job.SeqLen, searched/4))
 	return f
 }
@@ -208,7 +195,8 @@ func memoryAhead(c model.Config, tokens int64) int64 {
 		block = max(block, grams[i]+max(weights[i], storedCopies*grams[i]+factorCopies*widest*widest))
 	}
 	calibration := 4 * (float64(tokens)*float64(c.Hidden) + block)
-	return programBytes + max(int64(calibration), evaluator.GradientBytes(c, gradientTokens/2)) // in two batches
+	gradients := evaluator.GradientBytes(c, price.SampleWindows*512/2) // in two batches
+	return programBytes + max(int64(calibration), gradients)
 }
 
 // PresetAhead estimates the size of the GGUF file that a preset of llama.cpp makes of a model, from

@@ -60,7 +60,7 @@ func TestWorkOf(t *testing.T) {
 		"bits":     {jobs.Run{Text: "a", Target: "bpw=8"}, Work{Size: smolLM2.Parameters()}},
 		"sizes":    {jobs.Run{Text: "a", Sizes: []string{"80MB", "90MB"}}, Work{Size: 170e6}},
 		"memory":   {jobs.Run{Text: "a", Memory: "200MB"}, Work{Size: 200e6}},
-		"own text": {jobs.Run{Target: "size=90MB", CalibrationTokens: 65536, SeqLen: 512}, Work{Tokens: 32768, Writes: 65536, Size: 90e6}},
+		"own text": {jobs.Run{Target: "size=90MB", CalibrationTokens: 65536, SeqLen: 512}, Work{Tokens: 32768, Writes: 65536, Size: 90e6, window: 512}},
 	} {
 		if got := WorkOf(c.job, smolLM2); got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)

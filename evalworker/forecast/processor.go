@@ -18,7 +18,7 @@ import (
 // A shared server can be much slower for seconds at a time. TimeCPU therefore keeps the best of
 // several measurements, for a thousandth of the forecast time or at most five seconds.
 func TimeCPU(c model.Config, w Work) Work {
-	began, bits := time.Now(), 8*float64(w.Size)/float64(c.Parameters())
+	began, bits := time.Now(), w.bits(c)
 	w.Speed, w.WeightTime = ProductSpeed(), WeightTime(bits)
 	for time.Since(began) < min(Ahead(c, w).Levels/1000, 5*time.Second) {
 		w.Speed, w.WeightTime = max(w.Speed, ProductSpeed()), min(w.WeightTime, WeightTime(bits))

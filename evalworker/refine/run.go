@@ -20,6 +20,7 @@ import (
 	"github.com/paretopress/paretopress/internal/fault"
 	"github.com/paretopress/paretopress/internal/jobdir"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/workload"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -88,8 +89,8 @@ func (w Work) verdict(ctx context.Context, h *host.Host, run *rundir.Run, all ru
 		return nil, err
 	}
 	unseen = unseen.Pick(unseen.Spread(jobs.MinWindows))
-	r.meter.total[stepWriting] = float64(writingPasses * of.Written * seqLen)
-	r.meter.total[stepJudging] = float64(judgePasses * tokensOf(unseen.Tokens))
+	r.meter.total[stepWriting] = float64(workload.WritingPasses * of.Written * seqLen)
+	r.meter.total[stepJudging] = float64(workload.JudgePasses * tokensOf(unseen.Tokens))
 	if w.onTrial {
 		r.meter.total[stepJudging] *= float64(r.end) / float64(r.config.Layers)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/paretopress/paretopress/evalworker/builder"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
 	"github.com/paretopress/paretopress/internal/fault"
+	"github.com/paretopress/paretopress/internal/workload"
 	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
@@ -48,7 +49,7 @@ type refiner struct {
 	config  model.Config
 	byBlock [][]model.Module // those that are built again; the head counts as the last block
 	end     int              // the first block that this call does not refine
-	work    []float64        // for each block before end; see [blockWork]
+	work    []float64        // for each block before end; see [workload.RefinedBlocks]
 	meter   *meter
 }
 
@@ -77,10 +78,10 @@ func (w Work) begin(windows, seqLen int, report payload.Reporter) (*refiner, err
 	if w.onTrial {
 		r.end, r.meter.prefix = min(r.end, w.trialBlocks), payload.NoteTrial
 	}
-	r.work = blockWork(r.config, windows*seqLen)[:r.end]
+	r.work = workload.RefinedBlocks(r.config, windows*seqLen)[:r.end]
 	r.meter.total[stepBlocks] = sum(r.work)
 	passes := len(r.passes(r.coupledBlocks(0)))
-	r.meter.total[stepGradients] = gradientPasses * float64(passes*gradientWindows(windows, w.onTrial)*seqLen)
+	r.meter.total[stepGradients] = workload.GradientPasses * float64(passes*gradientWindows(windows, w.onTrial)*seqLen)
 	return r, nil
 }
 

@@ -156,12 +156,20 @@ type PrepareResult struct {
 // Work estimates how long the steps of a run take relative to each other. Each is given as the number
 // of tokens that the model scores in the same time. It is zero if the proportions are not known.
 type Work struct {
-	Window      int64 `json:"window"`      // scoring one window
-	Calibration int64 `json:"calibration"` // with the samples of levels
-	Costs       int64 `json:"costs"`       // estimating the KL costs
-	Blocks      int64 `json:"blocks"`      // compressing the matrices of all blocks once
-	Head        int64 `json:"head"`        // compressing the embeddings and the output head once
-	Finalists   int64 `json:"finalists"`   // measuring the result and its baselines
+	Window      int64 `json:"window"`         // scoring one window
+	Calibration int64 `json:"calibration"`    // with the samples of levels
+	Costs       int64 `json:"costs"`          // estimating the KL costs
+	Blocks      int64 `json:"blocks"`         // compressing the matrices of all blocks once
+	Head        int64 `json:"head"`           // compressing the embeddings and the output head once
+	Finalists   int64 `json:"finalists"`      // measuring the result and its baselines
+	File        int64 `json:"file,omitempty"` // writing a file and checking it; see [Work.Initial]
+}
+
+// Initial returns the work of the stages until a run has written so many initial files.
+func (w Work) Initial(files int) (calibration, costs, quantization, writing float64) {
+	file := cmp.Or(w.File, 5*w.Window) // Earlier versions did not count a file, and assumed this.
+	quantization = float64(max(1, files)) * float64(w.Blocks+w.Head)
+	return float64(w.Calibration), float64(w.Costs), quantization, float64(files) * float64(file)
 }
 
 // GroupWork is the work of a [FinalistsGroup].

@@ -137,7 +137,12 @@ func (p *Progress) drawRun(st payload.Status, trouble string) {
 		if c := p.courses[toFile]; at == stageInputs && c != nil && c.at >= stagePrices { // built by the prices
 			at, note = stageLevels, strings.Replace(note, fileStages[at].does, fileStages[stageLevels].does, 1)
 		}
-		p.reportStage(st, toFile, fileStages, at, part, cmp.Or(trouble, note))
+		stages := slices.Clone(fileStages)
+		if st.Prepared != nil && st.Prepared.Work.Calibration > 0 { // The earlier stages are over.
+			s := stages[stageInputs:]
+			s[0].weight, s[1].weight, s[2].weight, s[3].weight = st.Prepared.Work.Initial(max(1, st.Prepared.Files))
+		}
+		p.reportStage(st, toFile, stages, at, part, cmp.Or(trouble, note))
 		return
 	}
 	p.Finish(toFile, "")

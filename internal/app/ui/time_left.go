@@ -99,27 +99,22 @@ func (s step) seconds(unit, later float64) float64 {
 	return math.Ceil(s.unitSeconds * (s.left + later/unit))
 }
 
-// fileWindows is the work of writing a file, reading it back and trying it in llama.cpp, in windows.
-// It was about 3 for two dense models and 10 for an MoE model, whose file is large for its compute.
-const fileWindows = 5
-
 // timeToFile returns the seconds until a run has its initial files.
 func timeToFile(st payload.Status, s step) float64 {
 	w, blocks := st.Prepared.Work, float64(st.Prepared.Blocks)
 	models := float64(max(1, st.Prepared.Files))
-	write := float64(st.Prepared.Files) * fileWindows * float64(w.Window)
-	build := models * float64(w.Blocks+w.Head)
+	calibration, costs, build, write := w.Initial(st.Prepared.Files)
 	switch {
 	case st.Picked > 0:
 		block := models * float64(w.Blocks) / blocks
 		head := max(0, models*float64(w.Head)-block) // The progress counts it as one block.
 		return s.seconds(block, head+write)
-	case w.Calibration == 0:
+	case calibration == 0:
 		return 0
 	case s.Activity == workflows.ActivityMeasureCosts:
-		return s.seconds(float64(w.Costs)/s.total, build+write)
+		return s.seconds(costs/s.total, build+write)
 	}
-	return s.seconds(float64(w.Calibration)/blocks, float64(w.Costs)+build+write)
+	return s.seconds(calibration/blocks, costs+build+write)
 }
 
 // timeFromRefining returns the seconds until a run that is being refined has its result. Refinement
@@ -136,7 +131,7 @@ func timeFromRefining(st payload.Status, s step, now time.Time) float64 {
 			others--
 		}
 	}
-	write := float64(fileWindows * w.Window)
+	_, _, _, write := w.Initial(1)
 	round := s.seconds(1, write+float64(max(0, others))*(s.total+write))
 	finalists := math.Ceil(float64(w.Finalists) * s.unitSeconds)
 	if st.Time == 0 || current.Fits || st.Search == nil {

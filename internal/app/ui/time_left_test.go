@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/paretopress/paretopress/internal/workload"
+	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -31,14 +33,39 @@ func quickRun(blocks int, w payload.Work) payload.Status {
 	return payload.Status{Quick: true, Prepared: &payload.PrepareResult{Blocks: blocks, Files: 1, Work: w}}
 }
 
+// countedOnSkylake returns the work of a run with the speeds of the CPU that timed these runs.
+func countedOnSkylake(c model.Config, tokens int64) payload.Work {
+	return workload.Count(c, workload.Job{Tokens: tokens, LateScales: true, Speed: 90e9, WeightTime: 610e-9})
+}
+
+// Each status has the work that a released version reported. The test also replaces that with the
+// work as it is counted now.
 func TestTimeLeftIsWithinFactorOfTwo(t *testing.T) {
+	granite := model.Config{
+		Arch: "granitemoe", Layers: 24, Hidden: 1024, Heads: 16, KVHeads: 8, HeadDim: 64, ExpertFFN: 512, Vocab: 49155,
+		TieEmbeddings: true, Experts: model.Experts{Count: 32, Used: 8},
+	}
+	smolLM2 := model.Config{
+		Arch: "llama", Layers: 32, Hidden: 960, Heads: 15, KVHeads: 5, HeadDim: 64, FFN: 2560, Vocab: 49152,
+		TieEmbeddings: true,
+	}
+	smolLM3 := model.Config{
+		Arch: "llama", Layers: 36, Hidden: 2048, Heads: 16, KVHeads: 4, HeadDim: 128, FFN: 11008, Vocab: 128256,
+		TieEmbeddings: true,
+	}
+	builtin := model.Config{
+		Arch: "llama", Layers: 6, Hidden: 256, Heads: 8, KVHeads: 2, HeadDim: 32, FFN: 512, Vocab: 1024,
+		TieEmbeddings: true,
+	}
 	const bank, build = payload.PhaseBank, workflows.ActivityBuildLevels
 	for name, run := range map[string]struct {
-		status payload.Status
-		steps  []timedStep
+		status  payload.Status
+		counted payload.Work
+		steps   []timedStep
 	}{
 		"Granite 3.1 1B-A400M on 16,384 tokens": {
 			quickRun(24, payload.Work{Window: 512, Calibration: 20480, Costs: 4096, Blocks: 16600, Head: 960}),
+			countedOnSkylake(granite, 16384),
 			[]timedStep{
 				{phase: bank, activity: build, units: 25, seconds: 585},
 				{phase: bank, activity: workflows.ActivityMeasureCosts, units: 338, seconds: 100},
@@ -48,6 +75,7 @@ func TestTimeLeftIsWithinFactorOfTwo(t *testing.T) {
 		},
 		"Granite 3.1 1B-A400M on 8,192 tokens": {
 			quickRun(24, payload.Work{Window: 512, Calibration: 12288, Costs: 4096, Blocks: 16600, Head: 960}),
+			countedOnSkylake(granite, 8192),
 			[]timedStep{
 				{phase: bank, activity: build, units: 25, seconds: 259},
 				{phase: bank, activity: workflows.ActivityMeasureCosts, units: 338, seconds: 118},
@@ -57,6 +85,7 @@ func TestTimeLeftIsWithinFactorOfTwo(t *testing.T) {
 		},
 		"SmolLM2-360M": {
 			quickRun(32, payload.Work{Window: 512, Calibration: 20480, Costs: 4096, Blocks: 14250, Head: 1070}),
+			countedOnSkylake(smolLM2, 16384),
 			[]timedStep{
 				{phase: bank, activity: build, units: 33, seconds: 500},
 				{phase: bank, activity: workflows.ActivityMeasureCosts, units: 450, seconds: 140},
@@ -66,6 +95,7 @@ func TestTimeLeftIsWithinFactorOfTwo(t *testing.T) {
 		},
 		"SmolLM3-3B": {
 			quickRun(36, payload.Work{Window: 512, Calibration: 20480, Costs: 4096, Blocks: 14980, Head: 700}),
+			countedOnSkylake(smolLM3, 16384),
 			[]timedStep{
 				{phase: bank, activity: build, units: 37, seconds: 2900},
 				{phase: bank, activity: workflows.ActivityMeasureCosts, units: 506, seconds: 450},
@@ -79,6 +109,7 @@ func TestTimeLeftIsWithinFactorOfTwo(t *testing.T) {
 				Refinings: []payload.Refining{{Tokens: 32768}},
 				GroupWork: []payload.GroupWork{{Windows: 32}, {Windows: 64, Models: 2.2}, {Windows: 16, Models: 0.02}},
 			},
+			workload.Count(builtin, workload.Job{}), // A run does not time the CPU for so small a model.
 			[]timedStep{
 				{phase: payload.PhaseRefine, activity: workflows.ActivityRefine, unit: "work units", units: 222_000, seconds: 83},
 				{seconds: 2},
@@ -89,20 +120,30 @@ func TestTimeLeftIsWithinFactorOfTwo(t *testing.T) {
 			},
 		},
 	} {
-		want := 0.0
-		for _, s := range run.steps {
-			want += s.seconds
-		}
-		for i, s := range run.steps {
-			for done := int64(0); done < s.units; done += 1 + s.units/50 {
-				want := want - s.seconds*float64(done)/float64(s.units)
-				if got := TimeLeftOf(s.status(run.status, done), time.Time{}).Job; got < want/2 || got > 2*want {
-					t.Errorf("%s, step %d, unit %d: got %.0f seconds, want about %.0f", name, i, done, got, want)
-				}
-			}
-			want -= s.seconds
-		}
+		checkTimeLeft(t, name+", as released", run.status, run.steps)
+		run.counted.Finalists = run.status.Prepared.Work.Finalists
+		run.status.Prepared.Work = run.counted
+		checkTimeLeft(t, name, run.status, run.steps)
 	}
+}
+
+func checkTimeLeft(t *testing.T, name string, st payload.Status, steps []timedStep) {
+	want, worst := 0.0, 1.0
+	for _, s := range steps {
+		want += s.seconds
+	}
+	for i, s := range steps {
+		for done := int64(0); done < s.units; done += 1 + s.units/50 {
+			want := want - s.seconds*float64(done)/float64(s.units)
+			got := TimeLeftOf(s.status(st, done), time.Time{}).Job
+			if got < want/2 || got > 2*want {
+				t.Errorf("%s, step %d, unit %d: got %.0f seconds, want about %.0f", name, i, done, got, want)
+			}
+			worst = max(worst, got/want, want/got)
+		}
+		want -= s.seconds
+	}
+	t.Logf("%s: wrong by a factor of at most %.2f with %+v", name, worst, st.Prepared.Work)
 }
 
 func TestUnknownTimeLeftIsAbsent(t *testing.T) {
@@ -117,7 +158,7 @@ func TestUnknownTimeLeftIsAbsent(t *testing.T) {
 		"no proportions": {func(st *payload.Status) { st.Prepared.Work = payload.Work{} }, `{"step_seconds_left": 45}`},
 		"a search ahead": {func(st *payload.Status) { st.Quick = false }, `{"step_seconds_left": 45, "file_seconds_left": 55}`},
 	} {
-		st := step.status(quickRun(10, payload.Work{Window: 1, Blocks: 10 * fileWindows}), 5)
+		st := step.status(quickRun(10, payload.Work{Window: 1, Blocks: 50}), 5)
 		test.change(&st)
 		got, err := json.Marshal(TimeLeftOf(st, time.Time{}))
 		require.NoError(t, err)
