@@ -55,10 +55,10 @@ func TestIntactExportIsKeptWithAWarning(t *testing.T) {
 func TestExportWithOtherWeightsIsBroken(t *testing.T) {
 	source, err := model.Open(modeltest.Folder(t))
 	require.NoError(t, err)
-	defer source.Close()
+	defer func() { require.NoError(t, source.Close()) }()
 	other, err := model.Open(sensitiveModel(t))
 	require.NoError(t, err)
-	defer other.Close()
+	defer func() { require.NoError(t, other.Close()) }()
 	_, err = explainDifference(NLLCheck{Relative: 0.01}, source, nil, other)
 	require.ErrorIs(t, err, ErrDiffers)
 }
@@ -67,13 +67,13 @@ func TestWeightsOfEveryFamilyAreFoundIntact(t *testing.T) {
 	for _, c := range modeltest.Checkpoints() {
 		source, err := model.Open(c.Write(t))
 		require.NoError(t, err)
-		defer source.Close()
+		defer func() { require.NoError(t, source.Close()) }()
 		path := filepath.Join(t.TempDir(), "out.gguf")
 		_, err = export.GGUF(path, source, nil, export.GGUFOptions{})
 		require.NoError(t, err)
 		written, err := model.Open(path)
 		require.NoError(t, err)
-		defer written.Close()
+		defer func() { require.NoError(t, written.Close()) }()
 		require.True(t, hasWeights(written, source, nil), c.Name)
 	}
 }

@@ -25,7 +25,7 @@ func written(t *testing.T, family, template string) Model {
 	}
 	ck, err := model.Open(folder)
 	require.NoError(t, err)
-	defer ck.Close()
+	defer func() { require.NoError(t, ck.Close()) }()
 	m := Model{Path: filepath.Join(t.TempDir(), "small.gguf")}
 	_, err = export.GGUF(m.Path, ck, nil, export.GGUFOptions{})
 	require.NoError(t, err)
