@@ -87,10 +87,11 @@ func TestCodebookBits(t *testing.T) {
 	}
 	eachCodebook(t, func(t *testing.T, typ packed.GGMLType, _ *packed.GGMLCodebook) {
 		for i, brief := range []bool{false, true} {
-			got := obstest.Digest(t, obs.SecondEdition, 512, func(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix, error) {
+			build := func(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix, error) {
 				f.Brief = brief
 				return parseAndBuild("cd-"+typ.String(), awkwardRows(w, cols), rows-5, cols, f)
-			})
+			}
+			got := obstest.Digest(t, obs.SecondEdition, 512, build)
 			if got != want[typ][i] {
 				t.Errorf("brief search %v: %s, want %s", brief, got, want[typ][i])
 			}
@@ -98,8 +99,8 @@ func TestCodebookBits(t *testing.T) {
 	})
 }
 
-// awkwardRows gives the first rows of a matrix the shapes that a search for scales treats specially,
-// and makes the others bell-shaped. It drops the last 5 rows, so that the last panel is not full.
+// awkwardRows gives the first rows of a matrix the shapes that are special cases in a search for
+// scales, and makes most others bell-shaped. It drops 5 rows, so that the last panel is not full.
 func awkwardRows(w []float32, cols int) []float32 {
 	w = w[:len(w)-5*cols]
 	for i, x := range w {

@@ -173,7 +173,8 @@ func (v *vectorDescent) recode(c int) {
 }
 
 // errorChange returns the change of a row's error when 8 of its stored weights change.
-func errorChange(from, to *[octet]float32, gradient *[octet]float64, gram *[octet][octet]float64, damping float64) float64 {
+func errorChange(from, to *[octet]float32, gradient *[octet]float64, gram *[octet][octet]float64,
+	damping float64) float64 {
 	var d [octet]float64
 	for j := range d {
 		d[j] = float64(to[j] - from[j])

@@ -53,7 +53,8 @@ func (p *codebookScales) try(x, v []float64) {
 		default:
 			scales[s] = 1.1 * largest / p.values[len(p.values)-1]
 			if p.values[0] > 0 && allLarger(p.part(x, s), 0.5*largest) {
-				lowest[s] = smallest(p.part(x, s)) / p.values[0] // Nearly equal weights can all take the first value.
+				// Weights of nearly equal size can all take the first value.
+				lowest[s] = smallest(p.part(x, s)) / p.values[0]
 			}
 		}
 	}

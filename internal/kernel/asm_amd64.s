@@ -11420,7 +11420,7 @@ integers1:
 	RET
 
 // func nearest4AVX2(octets *byte, n int, values *[8]float32, count int, per float64, signs int, even bool, near *uint32, coordinates *float64)
-// Requires: AVX, AVX2, CMOV, FMA3
+// Requires: AVX, AVX2, CMOV, FMA3, MMX+
 TEXT ·nearest4AVX2(SB), $10304-72
 	LEAQ         63(SP), AX
 	ANDQ         $-64, AX
@@ -11442,7 +11442,9 @@ TEXT ·nearest4AVX2(SB), $10304-72
 	MOVQ         $0x3ff0000000000000, DX
 	VMOVQ        DX, X5
 	VPBROADCASTQ X5, Y5
-	VBROADCASTSS count+24(FP), Y6
+	MOVQ         count+24(FP), DX
+	VMOVQ        DX, X6
+	VPBROADCASTD X6, Y6
 	VCVTDQ2PD    X6, Y6
 	VSUBPD       Y5, Y6, Y6
 	MOVQ         octets+0(FP), DX
@@ -11628,39 +11630,46 @@ anySigns:
 	MOVQ         $0x3600000036000000, CX
 	VMOVQ        CX, X4
 	VPBROADCASTQ X4, Y4
-	MOVQ         octets+0(FP), CX
-	MOVQ         AX, DX
-	MOVQ         n+8(FP), BX
+	MOVQ         near+56(FP), CX
+	MOVQ         octets+0(FP), DX
+	MOVQ         AX, BX
+	MOVQ         n+8(FP), SI
 
 margins:
-	VPMADDWD 128(DX), Y0, Y5
-	VPSHUFD  $0x4e, Y5, Y6
-	VPADDD   Y6, Y5, Y5
-	VPSHUFD  $0xb1, Y5, Y6
-	VPADDD   Y6, Y5, Y5
-	VPSLLD   $0x06, Y5, Y5
-	VMOVUPS  Y5, 128(DX)
-	VANDPS   64(DX), Y1, Y5
-	VADDPS   Y2, Y5, Y5
-	VMULPS   Y5, Y5, Y5
-	VADDPS   96(DX), Y3, Y6
-	VMULPS   Y6, Y5, Y5
-	VPSHUFD  $0x4e, Y5, Y6
-	VADDPS   Y6, Y5, Y5
-	VPSHUFD  $0xb1, Y5, Y6
-	VADDPS   Y6, Y5, Y5
-	VMULPS   Y4, Y5, Y5
-	VMOVUPS  Y5, 160(DX)
-	ADDQ     $+56, CX
-	ADDQ     $+320, DX
-	DECQ     BX
-	JNZ      margins
-	MOVQ     near+56(FP), CX
-	MOVQ     values+16(FP), DX
-	VMOVUPS  (DX), Y0
-	MOVQ     octets+0(FP), DX
-	MOVQ     AX, BX
-	MOVQ     n+8(FP), SI
+	VPMADDWD   128(BX), Y0, Y5
+	VPSHUFD    $0x4e, Y5, Y6
+	VPADDD     Y6, Y5, Y5
+	VPSHUFD    $0xb1, Y5, Y6
+	VPADDD     Y6, Y5, Y5
+	VPSLLD     $0x06, Y5, Y5
+	VMOVUPS    Y5, 128(BX)
+	MOVL       128(BX), DI
+	ADDQ       CX, DI
+	PREFETCHT0 (DI)
+	MOVL       144(BX), DI
+	ADDQ       CX, DI
+	PREFETCHT0 (DI)
+	VANDPS     64(BX), Y1, Y5
+	VADDPS     Y2, Y5, Y5
+	VMULPS     Y5, Y5, Y5
+	VADDPS     96(BX), Y3, Y6
+	VMULPS     Y6, Y5, Y5
+	VPSHUFD    $0x4e, Y5, Y6
+	VADDPS     Y6, Y5, Y5
+	VPSHUFD    $0xb1, Y5, Y6
+	VADDPS     Y6, Y5, Y5
+	VMULPS     Y4, Y5, Y5
+	VMOVUPS    Y5, 160(BX)
+	ADDQ       $+56, DX
+	ADDQ       $+320, BX
+	DECQ       SI
+	JNZ        margins
+	MOVQ       near+56(FP), CX
+	MOVQ       values+16(FP), DX
+	VMOVUPS    (DX), Y0
+	MOVQ       octets+0(FP), DX
+	MOVQ       AX, BX
+	MOVQ       n+8(FP), SI
 
 errors:
 	MOVL         128(BX), DI
@@ -11867,7 +11876,7 @@ sums:
 	RET
 
 // func nearest8AVX2(octets *byte, n int, values *[8]float32, count int, per float64, signs int, even bool, near *uint32, coordinates *float64)
-// Requires: AVX, AVX2, CMOV, FMA3
+// Requires: AVX, AVX2, CMOV, FMA3, MMX+
 TEXT ·nearest8AVX2(SB), $10304-72
 	LEAQ         63(SP), AX
 	ANDQ         $-64, AX
@@ -11889,7 +11898,9 @@ TEXT ·nearest8AVX2(SB), $10304-72
 	MOVQ         $0x3ff0000000000000, DX
 	VMOVQ        DX, X5
 	VPBROADCASTQ X5, Y5
-	VBROADCASTSS count+24(FP), Y6
+	MOVQ         count+24(FP), DX
+	VMOVQ        DX, X6
+	VPBROADCASTD X6, Y6
 	VCVTDQ2PD    X6, Y6
 	VSUBPD       Y5, Y6, Y6
 	MOVQ         octets+0(FP), DX
@@ -12074,12 +12085,13 @@ anySigns:
 	MOVQ         $0x3600000036000000, CX
 	VMOVQ        CX, X4
 	VPBROADCASTQ X4, Y4
-	MOVQ         octets+0(FP), CX
-	MOVQ         AX, DX
-	MOVQ         n+8(FP), BX
+	MOVQ         near+56(FP), CX
+	MOVQ         octets+0(FP), DX
+	MOVQ         AX, BX
+	MOVQ         n+8(FP), SI
 
 margins:
-	VPMADDWD   128(DX), Y0, Y5
+	VPMADDWD   128(BX), Y0, Y5
 	VPERM2F128 $0x01, Y5, Y5, Y6
 	VPADDD     Y6, Y5, Y5
 	VPSHUFD    $0x4e, Y5, Y6
@@ -12087,11 +12099,14 @@ margins:
 	VPSHUFD    $0xb1, Y5, Y6
 	VPADDD     Y6, Y5, Y5
 	VPSLLD     $0x06, Y5, Y5
-	VMOVUPS    Y5, 128(DX)
-	VANDPS     64(DX), Y1, Y5
+	VMOVUPS    Y5, 128(BX)
+	MOVL       128(BX), DI
+	ADDQ       CX, DI
+	PREFETCHT0 (DI)
+	VANDPS     64(BX), Y1, Y5
 	VADDPS     Y2, Y5, Y5
 	VMULPS     Y5, Y5, Y5
-	VADDPS     96(DX), Y3, Y6
+	VADDPS     96(BX), Y3, Y6
 	VMULPS     Y6, Y5, Y5
 	VPERM2F128 $0x01, Y5, Y5, Y6
 	VADDPS     Y6, Y5, Y5
@@ -12100,10 +12115,10 @@ margins:
 	VPSHUFD    $0xb1, Y5, Y6
 	VADDPS     Y6, Y5, Y5
 	VMULPS     Y4, Y5, Y5
-	VMOVUPS    Y5, 160(DX)
-	ADDQ       $+56, CX
-	ADDQ       $+320, DX
-	DECQ       BX
+	VMOVUPS    Y5, 160(BX)
+	ADDQ       $+56, DX
+	ADDQ       $+320, BX
+	DECQ       SI
 	JNZ        margins
 	MOVQ       near+56(FP), CX
 	MOVQ       values+16(FP), DX

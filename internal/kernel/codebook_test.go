@@ -107,7 +107,8 @@ func TestCodebookRoundsAsInGo(t *testing.T) {
 			c.Round(all)
 			for i, got := range all {
 				w := want[i]
-				if got.Codes != w.Codes || got.Signs != w.Signs || !sameFloat64(got.VXK, w.VXK) || !sameFloat64(got.VKK, w.VKK) {
+				sameSums := sameFloat64(got.VXK, w.VXK) && sameFloat64(got.VKK, w.VKK)
+				if got.Codes != w.Codes || got.Signs != w.Signs || !sameSums {
 					t.Fatalf("%v, weights %v, importances %v: got %+v, want %+v", shape, *w.X, *w.V, got, w)
 				}
 			}

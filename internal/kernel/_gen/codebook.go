@@ -183,7 +183,9 @@ func (s *search) sizes() {
 	drop := s.repeatWord(word) // the sign bit, if weights have separate signs
 	first, per := s.firstValue(), s.broadcast(s.address("per"))
 	zero, half, one := s.repeat(0), s.repeat(math.Float64bits(0.5)), s.repeat(math.Float64bits(1))
-	last := s.broadcast32(s.address("count"))
+	last := s.YMM()
+	s.VMOVQ(s.argument("count"), last.AsX())
+	s.VPBROADCASTD(last.AsX(), last)
 	s.VCVTDQ2PD(last.AsX(), last)
 	s.VSUBPD(one, last, last)
 	toSingle := func(from, to operand.Op) { s.VCVTPD2PSY(from, to) }
@@ -253,7 +255,7 @@ func (s *search) evenSigns() {
 		j := s.mask(cost, 4)
 		s.BSFQ(j, j)
 
-		// An even number goes through the same steps without effect: a branch would be unpredictable.
+		// A branch would be unpredictable, so an even number takes these steps without effect.
 		odd, bit, signs := s.GP64(), s.GP64(), s.GP64()
 		s.MOVBQZX(at(s.octet, octetSigns), signs)
 		s.XORQ(odd, odd)
@@ -293,10 +295,14 @@ func (s *search) cellsAndMargins() {
 	magnitude := s.repeat(0x7fffffff_7fffffff)
 	top := s.across(s.VMAXPS, s.op(s.VANDPS, magnitude, at(values, 0)), 8)
 	tiny, factor := s.repeat32(0x1p-60), s.repeat32(0x1p-19)
+	near := s.argument("near")
 	s.stage("margins", func() {
 		cell := s.across(s.VPADDD, s.op(s.VPMADDWD, places, at(s.state, stateCells)), s.dim)
 		s.VPSLLD(operand.U8(6), cell, cell) // A list has 64 bytes.
 		s.VMOVUPS(cell, at(s.state, stateCells))
+		for point := range 8 / s.dim { // The lists do not fit into the first-level cache.
+			s.PREFETCHT0(at(s.list(near, point), 0))
+		}
 		m := s.op(s.VADDPS, s.op(s.VANDPS, magnitude, at(s.state, stateSingle)), top)
 		bound := s.op(s.VMULPS, s.op(s.VMULPS, m, m), s.op(s.VADDPS, tiny, at(s.state, stateImportance)))
 		s.VMOVUPS(s.op(s.VMULPS, s.across(s.VADDPS, bound, s.dim), factor), at(s.state, stateMargins))
@@ -351,7 +357,8 @@ func (s *search) best() {
 	near := s.argument("near")
 	s.stage("best", func() {
 		for point := range 8 / s.dim {
-			errors := [2]reg.VecVirtual{s.fetch(at(s.state, stateErrors+64*point)), s.fetch(at(s.state, stateErrors+64*point+32))}
+			first := at(s.state, stateErrors+64*point)
+			errors := [2]reg.VecVirtual{s.fetch(first), s.fetch(first.Offset(32))}
 			least := s.across(s.VMINPS, s.op(s.VMINPS, errors[0], errors[1]), 8)
 			margin := s.broadcast32(at(s.state, stateMargins+16*point))
 			limit := s.op(s.VADDPS, least, margin)
