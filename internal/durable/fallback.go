@@ -74,6 +74,25 @@ func renameNew(from, path string) error {
 	return nil
 }
 
+// LinkOrCopy gives the content of the file from to the new path to: by a hard link, which takes no
+// time, or else by a copy. The content stays when this package replaces from, since it never writes
+// into an existing file.
+func LinkOrCopy(from, to string) error {
+	from, err := filepath.EvalSymlinks(from)
+	if err != nil || do("link", to, func() error { return os.Link(from, to) }) == nil {
+		return err
+	}
+	source, err := Open(from)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = source.Close() }() // It is only read.
+	return WriteFrom(to, func(w io.Writer) error {
+		_, err := io.Copy(w, source)
+		return err
+	})
+}
+
 // guardTimeout is how long a process may take to look for a file and rename another, before others
 // assume that it has crashed.
 var guardTimeout = 10 * time.Second

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 
@@ -53,37 +52,17 @@ func keepModel(from, to string) error {
 	staged := filepath.Join(stage, filepath.Base(to))
 	entries, err := hidden.ReadDir(from)
 	if errors.Is(err, hidden.ErrNotDir) {
-		err = linkOrCopy(from, staged)
+		err = durable.LinkOrCopy(from, staged)
 	} else if err == nil {
 		err = os.Mkdir(staged, 0o755)
 	}
 	for _, e := range entries {
 		if err == nil && !e.IsDir() {
-			err = linkOrCopy(filepath.Join(from, e.Name()), filepath.Join(staged, e.Name()))
+			err = durable.LinkOrCopy(filepath.Join(from, e.Name()), filepath.Join(staged, e.Name()))
 		}
 	}
 	if err != nil {
 		return err
 	}
 	return durable.Rename(staged, to)
-}
-
-// linkOrCopy prefers a hard link, which takes no time. Files are always replaced by renaming, so the
-// link keeps the old content.
-func linkOrCopy(from, to string) error {
-	from, err := filepath.EvalSymlinks(from)
-	if err != nil || os.Link(from, to) == nil {
-		return err
-	}
-	source, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = source.Close() }() // It is only read.
-	target, err := os.Create(to)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(target, source)
-	return errors.Join(err, target.Sync(), target.Close())
 }
