@@ -117,7 +117,7 @@ func TestDiskIsFreed(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if left, err := os.ReadDir(folder); err != nil || len(left) != 5 { // with the card, the Modelfile and tokens
+	if left, err := os.ReadDir(folder); err != nil || len(left) != 4 { // with the card and tokens; tq2_0 gets no Modelfile
 		t.Errorf("left: %v, %v", left, err)
 	}
 	if r := call(t, env, "jobs", "list"); strings.Contains(r.out, id) {
