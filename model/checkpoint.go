@@ -48,12 +48,12 @@ type Checkpoint struct {
 
 	mainFilesOnly bool // An MTP head in a file of its own is not read: see ForDigest.
 
-	stored     map[string]Tensor // a Hugging Face checkpoint's tensors by its own names
-	generation *Generation       // replaces what the files say; nil: nothing does
+	stored       map[string]Tensor // a Hugging Face checkpoint's tensors by its own names
+	ownTokenizer *folderTokenizer  // nil for a GGUF file
+	generation   *Generation       // replaces what the files say; nil: nothing does
 
 	tokenizer  func() (*tokenizer.Tokenizer, error)
 	vocabulary func() (*tokenizer.Vocabulary, error)
-	findings   tokenizerFindings
 	digest     func() (string, error)
 	close      func() error
 	closed     *atomic.Bool // shared with all views

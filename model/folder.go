@@ -79,8 +79,8 @@ func (c *Checkpoint) readFolder() (_ *Checkpoint, err error) {
 	if tok.Files, err = takeTokenizer(take); err != nil {
 		return nil, err
 	}
-	c.prepare(tok)
-	c.findings = c.examine(tok)
+	c.ownTokenizer = newFolderTokenizer(tok)
+	c.prepare(c.ownTokenizer)
 	return c, nil
 }
 

@@ -55,7 +55,7 @@ func TestFolderWarnings(t *testing.T) {
 		{"split special tokens", "null", map[string]string{configFile: `{"split_special_tokens":true}`}, "split_special_tokens", true},
 		{"other pieces", "null", map[string]string{piecesFile: string(tinyPieces())}, "different vocabularies", true},
 	} {
-		warnings := tinyFolder(4, test.post, test.files).Warnings()
+		warnings := tinyFolder(4, test.post, test.files).Read().Warnings()
 		got := slices.ContainsFunc(warnings, func(line string) bool { return strings.Contains(line, test.about) })
 		if got != test.warned {
 			t.Errorf("%s: got %q; want a warning with %q: %v", test.name, warnings, test.about, test.warned)

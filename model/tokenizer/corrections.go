@@ -8,17 +8,9 @@ import (
 	"github.com/paretopress/paretopress/internal/ordered"
 )
 
-// Corrections returns the files, by their names, that a copy of the checkpoint needs beside or in
-// place of its own, so that AutoTokenizer in transformers reads the same tokenizer as this package:
-// a chat template that only a processor would find, a tokenizer.json for tekken.json, one with
-// Mistral's true pattern, and the true class of Qwen3.5. Most checkpoints need none. Neither does
-// one whose tokenizer this package cannot read.
-func (t *Folder) Corrections() (map[string][]byte, error) {
-	c, err := t.combine()
-	if err != nil {
-		return nil, nil
-	}
-	files := map[string][]byte{}
+// corrections returns the files of [Reading.Corrections].
+func (c *combined) corrections() (files map[string][]byte, err error) {
+	files = map[string][]byte{}
 	c.copyProcessorTemplates(files)
 	switch {
 	case c.source == TekkenFile:

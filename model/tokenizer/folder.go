@@ -53,39 +53,8 @@ func (t *Folder) decode(name string, v any) error {
 	return nil
 }
 
-// Tokenizer reads the tokenizer. It encodes text as transformers does with the same files, except
-// in the cases that [Folder.Warnings] reports.
-func (t *Folder) Tokenizer() (*Tokenizer, error) {
-	c, err := t.combine()
-	if err != nil {
-		return nil, err
-	}
-	return c.tokenizer()
-}
+// Tokenizer reads the tokenizer. A caller who needs the vocabulary too should use [Folder.Read].
+func (t *Folder) Tokenizer() (*Tokenizer, error) { return t.Read().Tokenizer() }
 
 // Vocabulary reads the tokenizer in neutral form.
-func (t *Folder) Vocabulary() (*Vocabulary, error) {
-	c, err := t.combine()
-	if err != nil {
-		return nil, err
-	}
-	return c.vocabulary()
-}
-
-// Warnings returns the contradictions between the tokenizer's files, and what the tokenizer loses.
-// Each is one line that says which file is followed, or how to repair the checkpoint. If the
-// tokenizer cannot be read, there are none, and the other methods return the error.
-func (t *Folder) Warnings() []string {
-	c, err := t.combine()
-	if err != nil {
-		return nil
-	}
-	tok, err := c.tokenizer()
-	if err != nil || tok.Vocab() > t.Rows {
-		return nil
-	}
-	c.warnOfOtherPieces()
-	c.warnOfClass(tok)
-	c.warnOfLostText(tok)
-	return c.warnings
-}
+func (t *Folder) Vocabulary() (*Vocabulary, error) { return t.Read().Vocabulary() }

@@ -1,6 +1,7 @@
 package tokenizer
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -83,6 +84,12 @@ func (p *stepJSON) list() []stepJSON {
 type mergeJSON [2]string
 
 func (m *mergeJSON) UnmarshalJSON(b []byte) error {
+	// Almost all merges are two strings without escapes. Decoding each as JSON again would take
+	// more time than all the rest of the file.
+	if parts := bytes.Split(b, []byte(`"`)); len(parts) == 5 && isPlainPair(parts) {
+		*m = mergeJSON{string(parts[1]), string(parts[3])}
+		return nil
+	}
 	if len(b) > 0 && b[0] == '[' {
 		var pair []string
 		if err := json.Unmarshal(b, &pair); err != nil {
@@ -104,6 +111,14 @@ func (m *mergeJSON) UnmarshalJSON(b []byte) error {
 	}
 	*m = pair
 	return nil
+}
+
+// isPlainPair reports whether a JSON list that was cut at its four quotes holds just two strings,
+// which stand for themselves.
+func isPlainPair(parts [][]byte) bool {
+	is := func(part []byte, mark string) bool { return string(bytes.TrimSpace(part)) == mark }
+	plain := func(text []byte) bool { return utf8.Valid(text) && bytes.IndexByte(text, '\\') < 0 }
+	return is(parts[0], "[") && plain(parts[1]) && is(parts[2], ",") && plain(parts[3]) && is(parts[4], "]")
 }
 
 // Parse parses a tokenizer.json. It ignores truncation, padding and the post-processor, which do

@@ -129,7 +129,7 @@ func TestRenamedPiece(t *testing.T) {
 	if got := tok.Encode([]byte("<|plugin|>")); len(got) != 1 || got[0] != 400 {
 		t.Errorf("got the tokens %v, want [400]", got)
 	}
-	if warnings := f.Warnings(); len(warnings) > 0 {
+	if warnings := f.Read().Warnings(); len(warnings) > 0 {
 		t.Errorf("got the warnings %q, want none", warnings)
 	}
 }
