@@ -1,6 +1,7 @@
 package tokenizer
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -60,6 +61,18 @@ func TestFolderWarnings(t *testing.T) {
 		if got != test.warned {
 			t.Errorf("%s: got %q; want a warning with %q: %v", test.name, warnings, test.about, test.warned)
 		}
+	}
+}
+
+func TestSpaceBeforeEachWordIsNoLoss(t *testing.T) {
+	data := strings.Replace(string(readFile(t, filepath.Join(tokenizerFolder, "qwen2.json"))), `"add_prefix_space":false`, `"add_prefix_space":true`, 1)
+	r := folder(720, map[string][]byte{jsonFile: []byte(data)}).Read()
+	tok, err := r.Tokenizer()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := string(tok.Decode(tok.Encode([]byte("x7")))); got != " x 7" || len(r.Warnings()) > 0 {
+		t.Errorf("got %q and the warnings %q, want %q and none", got, r.Warnings(), " x 7")
 	}
 }
 

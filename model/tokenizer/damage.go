@@ -79,7 +79,9 @@ func (t *Tokenizer) checkSpaces() error {
 func (c *combined) warnOfLostText(tok *Tokenizer) {
 	var lost []string
 	for _, char := range strings.Split("aZ7 .'\n", "") {
-		if !bytes.Contains(tok.Decode(tok.Encode([]byte("x"+char+"x"))), []byte(char+"x")) {
+		// Some tokenizers put a space before the text, or before each word.
+		decoded := bytes.TrimLeft(tok.Decode(tok.Encode([]byte("x"+char+"x"))), " ")
+		if !bytes.Contains(decoded, []byte(char)) {
 			lost = append(lost, char)
 		}
 	}
