@@ -35,7 +35,7 @@ func (m *Model) CachePeaks(ctx context.Context, windows [][]int32, v model.Varia
 	hidden := make([]float32, m.stateSize(tokensOf(windows)))
 	defer func() { m.work.x = nil }()
 	for block := range all {
-		if err := m.calibrateBlock(ctx, windows, block, p, hidden, true, nil); err != nil {
+		if err := m.calibrateBlock(ctx, windows, block, p, hidden, true, nil, Relay{}); err != nil {
 			return nil, err
 		}
 		if notFinite(all[block].Keys) >= 0 || notFinite(all[block].Values) >= 0 {

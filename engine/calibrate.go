@@ -78,6 +78,12 @@ func (m *Model) mirror(g Gram) {
 // model, memory holds the hidden states of all windows and one block's Grams, which visit may keep.
 // An error of visit ends the run and is returned.
 func (m *Model) Calibrate(ctx context.Context, windows [][]int32, from, to int, visit func(block int, grams []Gram) error, through func(block int) (model.Variant, error)) error {
+	return m.calibrate(ctx, windows, from, to, visit, through, Relay{})
+}
+
+// calibrate implements [Model.Calibrate] and [Model.CalibrateRelayed].
+func (m *Model) calibrate(ctx context.Context, windows [][]int32, from, to int,
+	visit func(int, []Gram) error, through func(int) (model.Variant, error), relay Relay) error {
 	if from < 0 || to > m.config.Layers+1 || from > to {
 		return fmt.Errorf("engine: blocks [%d, %d) of a model that has %d and a head", from, to, m.config.Layers)
 	}
@@ -92,18 +98,23 @@ func (m *Model) Calibrate(ctx context.Context, windows [][]int32, from, to int, 
 	m.Trim()
 	defer m.Trim()
 	hidden := make([]float32, m.stateSize(tokens))
-	for l := range to {
+	first := 0
+	if relay.Receive != nil {
+		first = from
+	}
+	for l := first; l < to; l++ {
+		relay := relay.at(l, from, to)
 		var grams []Gram
 		if l >= from {
 			grams = m.grams(l, tokens)
 		}
 		switch {
 		case l == m.config.Layers:
-			err = m.calibrateHead(ctx, windows, hidden, grams)
+			err = m.calibrateHead(ctx, windows, hidden, grams, relay)
 		case through == nil:
-			err = m.calibrateBlock(ctx, windows, l, dense, hidden, true, grams)
+			err = m.calibrateBlock(ctx, windows, l, dense, hidden, true, grams, relay)
 		case l >= from:
-			err = m.calibrateBlock(ctx, windows, l, dense, hidden, false, grams)
+			err = m.calibrateBlock(ctx, windows, l, dense, hidden, false, grams, relay)
 		}
 		if err != nil {
 			return err
@@ -128,7 +139,7 @@ func (m *Model) Calibrate(ctx context.Context, windows [][]int32, from, to int, 
 		if err != nil {
 			return err
 		}
-		if err := m.calibrateBlock(ctx, windows, l, changed, hidden, true, nil); err != nil {
+		if err := m.calibrateBlock(ctx, windows, l, changed, hidden, true, nil, relay); err != nil {
 			return err
 		}
 	}
@@ -136,18 +147,22 @@ func (m *Model) Calibrate(ctx context.Context, windows [][]int32, from, to int, 
 }
 
 // calibrationSpans splits windows into batches. The hidden states are stored batch by batch, so all
-// blocks and the head must use the same batches.
-func (m *Model) calibrationSpans(windows [][]int32) []span {
+// blocks and the head must use the same batches. limit is [Relay.BatchTokens].
+func (m *Model) calibrationSpans(windows [][]int32, limit int) []span {
+	tokens := m.threads * threadTokens
 	if m.config.Experts.Count > 0 { // Every batch decodes all experts again.
-		return spansOf(windows, max(m.threads, 4)*threadTokens)
+		tokens = max(m.threads, 4) * threadTokens
 	}
-	return m.spans(windows)
+	if limit > 0 {
+		tokens = min(tokens, limit)
+	}
+	return spansOf(windows, tokens)
 }
 
 // calibrateBlock runs the hidden states of all windows through one block of a plan and adds the
 // products of its inputs to grams, if there are any. Block 0 starts with the embeddings. Unless
 // advance is set, the hidden states stay what they were.
-func (m *Model) calibrateBlock(ctx context.Context, windows [][]int32, block int, p plan, hidden []float32, advance bool, grams []Gram) error {
+func (m *Model) calibrateBlock(ctx context.Context, windows [][]int32, block int, p plan, hidden []float32, advance bool, grams []Gram, relay Relay) error {
 	var passes []*pass
 	for i, br := range m.branches {
 		if br.block != block || p.steps[i].dropped {
@@ -161,9 +176,12 @@ func (m *Model) calibrateBlock(ctx context.Context, windows [][]int32, block int
 		defer m.release(ws)
 		passes = append(passes, &pass{branch: br, m: m, extent: m.all(s.width), choices: s.choices, cache: s.cache, ws: ws})
 	}
-	for _, s := range m.calibrationSpans(windows) {
+	for _, s := range m.calibrationSpans(windows, relay.BatchTokens) {
 		b := m.layout(windows, s)
 		b.x, hidden = hidden[:m.stateSize(b.rows)], hidden[m.stateSize(b.rows):]
+		if err := m.receive(b, relay); err != nil {
+			return err
+		}
 		if !advance {
 			b.x = slices.Clone(b.x)
 		}
@@ -190,21 +208,30 @@ func (m *Model) calibrateBlock(ctx context.Context, windows [][]int32, block int
 			}
 			left = left[n:]
 		}
+		if err := m.send(b, block, relay); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
 // calibrateHead adds the products of the normed hidden states of all windows to the Gram of the
 // head.
-func (m *Model) calibrateHead(ctx context.Context, windows [][]int32, hidden []float32, grams []Gram) error {
-	for _, s := range m.calibrationSpans(windows) {
+func (m *Model) calibrateHead(ctx context.Context, windows [][]int32, hidden []float32, grams []Gram, relay Relay) error {
+	for _, s := range m.calibrationSpans(windows, relay.BatchTokens) {
 		b := m.layout(windows, s)
 		b.x, hidden = hidden[:m.stateSize(b.rows)], hidden[m.stateSize(b.rows):]
+		if err := m.receive(b, relay); err != nil {
+			return err
+		}
 		t := m.tap(b, grams)
 		if err := m.each(ctx, b, func(r rowBlock, s *scratch) { m.normed(b, &m.norm, r, s, t) }); err != nil {
 			return err
 		}
 		if err := m.products(ctx, t, grams); err != nil {
+			return err
+		}
+		if err := m.send(b, m.config.Layers, relay); err != nil {
 			return err
 		}
 	}
