@@ -13,6 +13,7 @@
 //
 //	manifest.json                  header of the bank; written when it is created
 //	units/<unit>.safetensors       a shard: all levels of a unit, tensors named <level>/<part>
+//	states/<block>-<window>        hidden states on their way between workers; see [States]
 //	.lock                          held while a shard is replaced
 //
 // A level is identified by the bank's header (model, calibration, versions of the operators), its

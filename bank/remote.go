@@ -32,6 +32,7 @@ type Remote interface {
 //
 //	levels/<unit>/<level>   a shard with that level alone
 //	inputs/<block>          the file of that name
+//	states/<block>-<window> hidden states on their way between workers; see [States]
 //	costs/<text>/<digest>   costs that one worker has measured, by unit and level
 //
 // All carry digests or, as costs, are named by theirs. What is damaged counts as absent and is
