@@ -95,10 +95,16 @@ func (a *Activities) Prepare(ctx context.Context, in payload.PrepareInput) (payl
 // BuildLevels is [Workbench.BuildLevels].
 func (a *Activities) BuildLevels(ctx context.Context, in payload.BuildLevelsInput) (payload.BuildLevelsResult, error) {
 	return withHeartbeat(ctx, a, in, func(ctx context.Context, in payload.BuildLevelsInput, report Reporter) (out payload.BuildLevelsResult, err error) {
+		if in.Reports && activity.IsActivity(ctx) {
+			var stop func()
+			report, stop = reportingRange(ctx, in, report)
+			defer stop()
+		}
 		if in.Folder, err = a.bench.link.Visit(ctx, in.Folder, in.Shared); err != nil {
 			return out, err
 		}
 		out, err = a.bench.BuildLevels(ctx, in, report)
+		out.Worker = workerName()
 		return out, errors.Join(err, a.bench.link.FlushBanks())
 	})
 }

@@ -2,6 +2,7 @@ package evalworker
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -23,7 +24,8 @@ import (
 // that share it, and stores each unit in the bank when its levels are complete. Inputs come from
 // the dense model, so that blocks do not depend on one another, or through the levels of the blocks
 // before, if the job calibrates sequentially. In addition to the model, memory holds the hidden
-// states of the calibration windows and the Hessians and weights of one block.
+// states of the calibration windows and the Hessians and weights of one block. The windows start at
+// block 0 unless the input has a [payload.Relay].
 func (w *Workbench) BuildLevels(ctx context.Context, in payload.BuildLevelsInput, report Reporter) (payload.BuildLevelsResult, error) {
 	r, err := rundir.Open(in.Folder)
 	if err != nil {
@@ -42,6 +44,10 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 	b, err := w.host.Bank(r)
 	if err != nil || b == nil {
 		return payload.BuildLevelsResult{}, err
+	}
+	states := b.States(in.Shared != "")
+	if in.Relay.Workers > 0 && in.From == in.To {
+		return payload.BuildLevelsResult{}, states.RemoveAll()
 	}
 	windows, err := r.Windows(rundir.PartCalibration)
 	if err != nil {
@@ -74,6 +80,7 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 		progress.Note = "building"
 	}
 	report(progress)
+	note := func(what string) { p := progress; p.Note = what; report(p) }
 	needsPeaks, idle := r.NeedsPeaks(), s.Config().Idle()
 	each := func(block int, grams []evaluator.Gram) error {
 		unknown := func(g evaluator.Gram) bool { return g.Peak == 0 }
@@ -85,7 +92,6 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 		if build.Edition > level.FirstEdition {
 			builder.ConditionOn(s.Threads, grams)
 		}
-		note := func(what string) { p := progress; p.Note = what; report(p) }
 		for _, m := range s.Config().Matrices() {
 			if block == s.Config().Layers && m.Block < 0 || block == m.Block && idle[m.Name] && build.Squares == nil {
 				grams = append(grams, builder.NoInputs(m, need[m.Name])) // looked up, or not reached
@@ -102,6 +108,8 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 	if err != nil {
 		return build.Result, err
 	}
+	relay := builder.Relay{Relay: in.Relay, Bank: b, States: states, Note: note}
+	stage := relay.Stage(by)
 	s.Trim() // the Gram matrices and their factors need the memory
 	machine.CollectLargeHeap()
 	switch through := builder.Through(builder.PrecedingLevels(r.Job, need, s.Config()), by, b); {
@@ -110,12 +118,22 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 	case through != nil:
 		err = by.Calibrate(ctx, windows.Tokens, in.From, in.To, each, through)
 	case !r.Prepared.OnDemand(): // once, for all levels
-		err = by.Calibrate(ctx, windows.Tokens, in.From, in.To, each, nil)
+		err = stage.Calibrate(ctx, windows.Tokens, in.From, in.To, each, nil)
 	default:
-		err = builder.Calibrate(ctx, by, b, windows.Tokens, in.From, in.To, each)
+		err = builder.Calibrate(ctx, stage, b, windows.Tokens, in.From, in.To, each)
+	}
+	if errors.Is(err, builder.ErrStalled) {
+		return payload.BuildLevelsResult{Stalled: true}, nil
 	}
 	if err == nil && needsPeaks {
 		err = completePeaks(ctx, by, b, windows.Pick(windows.Spread(price.SampleWindows)).Tokens, in.From, in.To)
+	}
+	switch {
+	case err != nil:
+	case in.Relay.Workers > 0:
+		err = states.RemoveBlock(in.From)
+	case in.Ask == "" && in.To >= s.Config().Layers: // An interrupted relay may have left some.
+		err = states.RemoveAll()
 	}
 	build.Result.Seconds = time.Since(began).Seconds()
 	return build.Result, err

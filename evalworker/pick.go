@@ -44,7 +44,15 @@ func (w *Workbench) Pick(ctx context.Context, in payload.PickInput, report Repor
 	if err != nil {
 		return out, err
 	}
-	out.Build, err = w.host.BlocksFor(r, a.Trials)
+	if out.Build, err = w.host.BlocksFor(r, a.Trials); err != nil {
+		return out, err
+	}
+	if out.Build, err = w.host.SplitStored(r, out.Build); err != nil {
+		return out, err
+	}
+	if r.Prepared.Evaluator == "" {
+		out.RelayWorkers, err = w.host.RelayWorkers(r, out.Build)
+	}
 	return out, err
 }
 

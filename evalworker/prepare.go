@@ -3,6 +3,7 @@ package evalworker
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/paretopress/paretopress/evalworker/inputs"
@@ -51,6 +52,11 @@ func (w *Workbench) Prepare(ctx context.Context, in payload.PrepareInput, report
 	}
 	if err != nil {
 		return out, err
+	}
+	if s.CalibratedBy() == "" {
+		if out.RelayWorkers, err = w.host.RelayWorkers(r, slices.Concat(out.Samples, out.Ranges)); err != nil {
+			return out, err
+		}
 	}
 	if out.Costs, err = price.Missing(w.host, r); err != nil {
 		return out, err

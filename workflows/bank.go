@@ -16,25 +16,20 @@ import (
 // BuildBank builds the levels that a bank lacks, one activity for each range of blocks. Its
 // workflow id contains the bank's digest, so that runs that need the same bank build it once.
 func BuildBank(ctx workflow.Context, in payload.BankInput) (payload.BankResult, error) {
-	var sum payload.BankResult
-	done := 0
+	w := &blockWork{what: "all levels", tuning: in.Tuning, ranges: in.Ranges, workers: in.RelayWorkers}
+	w.in = payload.BuildLevelsInput{Folder: in.Folder, Shared: in.Shared}
+	w.changed = func() { setPage(ctx, func() string { return bankPage(w) }) }
 	status := func() payload.Status {
-		return payload.Status{Folder: in.Folder, Phase: payload.PhaseBank, BankID: BankWorkflowID(in.BankID), BankDone: done, BankRanges: len(in.Ranges)}
+		s := payload.Status{Folder: in.Folder, Phase: payload.PhaseBank, BankID: BankWorkflowID(in.BankID)}
+		s.BankDone, s.BankRanges = w.done(), len(w.ranges)
+		s.Blocks = w.blocks()
+		return s
 	}
 	if err := serve(ctx, status, nil); err != nil {
-		return sum, err
+		return w.sum, err
 	}
-	err := eachRange(turn(ctx, turnPrepare), in.Ranges, func(ctx workflow.Context, i int, r [2]int) error {
-		summary := fmt.Sprintf("blocks %d-%d, range %d/%d", r[0], r[1]-1, i+1, len(in.Ranges))
-		res, err := do[payload.BuildLevelsResult](ctx, in.Tuning, ActivityBuildLevels, summary, payload.BuildLevelsInput{Folder: in.Folder, From: r[0], To: r[1], Shared: in.Shared})
-		if err == nil {
-			sum.Add(res)
-			done++
-			setPage(ctx, func() string { return bankPage(in, sum, done) })
-		}
-		return err
-	})
-	return sum, err
+	err := w.run(turn(ctx, turnPrepare))
+	return w.sum, err
 }
 
 // build builds levels in some ranges of blocks, one activity for each; in says which. Levels that

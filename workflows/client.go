@@ -198,6 +198,7 @@ func GetStatus(ctx context.Context, c client.Client, id string) (payload.Status,
 	case payload.PhaseBank:
 		if b, err := query(ctx, c, s.BankID); err == nil {
 			s.BankDone, s.BankRanges = b.BankDone, b.BankRanges
+			s.Blocks = b.Blocks
 			at = s.BankID
 		}
 	case payload.PhaseSearch:

@@ -53,6 +53,7 @@ type pipeline struct {
 	status  payload.Status
 	control payload.Control
 	batches batches
+	blocks  *blockWork                   // the levels that are being built; nil: none
 	child   workflow.ChildWorkflowFuture // the running search or training; nil: none
 	sent    int                          // Control.Seq last sent to child
 	enough  bool                         // stopped while the finalists are scored
@@ -162,7 +163,12 @@ func (p *pipeline) enter(ctx workflow.Context, phase string) {
 // show updates the status and the page in the UI.
 func (p *pipeline) show(ctx workflow.Context) {
 	p.status.Paused, p.status.Stopping, p.status.Budget = p.control.Paused, p.control.Stop, p.control.Budget
-	setPage(ctx, func() string { return runPage(p.in, p.status) })
+	setPage(ctx, func() string {
+		if p.blocks != nil {
+			return runPage(p.in, p.status) + "\n" + p.blocks.table()
+		}
+		return runPage(p.in, p.status)
+	})
 }
 
 // bank builds the missing levels in a child workflow, which all runs that need this bank share.
@@ -179,6 +185,7 @@ func (p *pipeline) bank(ctx workflow.Context) error {
 	p.enter(ctx, payload.PhaseBank)
 	o := childOptions(p.status.BankID, "bank for "+prepared.Model, p.in.Model, payload.PhaseBank, p.in.Attributes)
 	in := payload.BankInput{Folder: p.in.Folder, BankID: prepared.BankID, Ranges: prepared.Ranges, Shared: prepared.Shared, Tuning: p.in.Tuning}
+	in.RelayWorkers = prepared.RelayWorkers
 	res, err := child(ctx, o, WorkflowBuildBank, BuildBank, in, nil)
 	if err != nil {
 		return err

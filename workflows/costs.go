@@ -17,11 +17,12 @@ func (p *pipeline) costs(ctx workflow.Context) error {
 	}
 	p.status.BankID = "" // the bank's workflow has ended, so this workflow runs the activities
 	p.enter(ctx, payload.PhaseBank)
-	built, err := build(turn(ctx, turnPrepare), p.in.Tuning, "samples of levels", samples, payload.BuildLevelsInput{Folder: p.in.Folder, Samples: true, Shared: p.status.Prepared.Shared})
-	if err != nil {
+	built := &blockWork{what: "samples of levels", ranges: samples, workers: p.status.Prepared.RelayWorkers}
+	built.in = payload.BuildLevelsInput{Samples: true, Shared: p.status.Prepared.Shared}
+	if err := p.buildBlocks(turn(ctx, turnPrepare), built); err != nil {
 		return err
 	}
-	p.status.Experts = built.Experts
+	p.status.Experts = built.sum.Experts
 	return eachRange(turn(ctx, turnCosts), ranges, func(ctx workflow.Context, i int, r [2]int) error {
 		summary := fmt.Sprintf("KL costs of levels, range %d/%d", i+1, len(ranges))
 		_, err := do[payload.MeasureCostsResult](ctx, p.in.Tuning, ActivityMeasureCosts, summary, payload.MeasureCostsInput{Folder: p.in.Folder, From: r[0], To: r[1], Shared: p.status.Prepared.Shared})

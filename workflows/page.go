@@ -94,9 +94,9 @@ func searchPage(s payload.Status) string {
 }
 
 // bankPage returns the page of a bank that is being built.
-func bankPage(in payload.BankInput, sum payload.BankResult, done int) string {
-	return fmt.Sprintf("**%d of %d** ranges of blocks built: %d levels of %d units, %s, %d reused\n",
-		done, len(in.Ranges), sum.Levels, sum.Units, megabytes(sum.Bytes), sum.Reused)
+func bankPage(w *blockWork) string {
+	return fmt.Sprintf("**%d of %d** ranges of blocks built: %d levels of %d units, %s, %d reused\n\n",
+		w.done(), len(w.ranges), w.sum.Levels, w.sum.Units, megabytes(w.sum.Bytes), w.sum.Reused) + w.table()
 }
 
 // phaseLine lists the phases of a run with the current one in bold.

@@ -22,7 +22,9 @@ func (p *pipeline) pick(ctx workflow.Context) error {
 		p.status.BankID = ""
 		p.enter(ctx, payload.PhaseBank)
 	}
-	if _, err := build(turn(ctx, turnAnswer), p.in.Tuning, "levels of the initial result", res.Build, payload.BuildLevelsInput{Folder: p.in.Folder, Ask: res.Ask, Shared: res.Shared}); err != nil {
+	levels := &blockWork{what: "levels of the initial result", ranges: res.Build, workers: res.RelayWorkers}
+	levels.in = payload.BuildLevelsInput{Ask: res.Ask, Shared: res.Shared}
+	if err := p.buildBlocks(turn(ctx, turnAnswer), levels); err != nil {
 		return err
 	}
 	p.status.Pick = &res

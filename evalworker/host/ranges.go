@@ -13,7 +13,8 @@ import (
 )
 
 // maxRanges is the maximum number of ranges that the blocks to be built are divided into. Each
-// range after the first costs an additional pass of the text through all blocks before it.
+// range after the first costs an additional pass of the text through all blocks before it, unless
+// the bank has their Gram matrices or the workers form a relay (see [Host.RelayWorkers]).
 const maxRanges = 4
 
 // Workers returns how many evaluations a run can have at once.

@@ -139,6 +139,9 @@ type PrepareResult struct {
 	// Samples are the block ranges [from,to) whose samples, which price levels, are missing, one
 	// BuildLevels each before the costs are measured.
 	Samples [][2]int `json:"samples,omitempty"`
+	// RelayWorkers is the number of workers that share Ranges or Samples as a [Relay]. If it is 0,
+	// each range is one activity.
+	RelayWorkers int `json:"relay_workers,omitempty"`
 	// Picks reports whether the costs of levels pick the first candidates, one Pick.
 	Picks      bool      `json:"picks,omitempty"`
 	Step       int       `json:"step"`               // last step present in log/, -1 if none: where to resume
@@ -185,6 +188,8 @@ type BankInput struct {
 	Ranges [][2]int `json:"ranges"`
 	Shared string   `json:"shared,omitempty"` // see [PrepareResult]
 	Tuning Tuning   `json:"tuning,omitzero"`
+
+	RelayWorkers int `json:"relay_workers,omitempty"` // see [PrepareResult]
 }
 
 // BankResult is the result of workflows.BuildBank: the sums over its ranges.
@@ -195,6 +200,10 @@ type BankResult struct {
 	Reused  int     `json:"reused"`            // levels that the bank already had
 	Seconds float64 `json:"seconds,omitempty"` // summed over activities
 	Experts Experts `json:"experts,omitzero"`
+
+	// The following fields describe a single activity, so they are not summed.
+	Worker  string `json:"worker,omitempty"`  // process ID and host, as in Temporal's UI
+	Stalled bool   `json:"stalled,omitempty"` // It gave up after [Relay.Patience] and must run again.
 }
 
 // Experts says how much of the calibration text reached the experts of a model, in all its blocks.
@@ -227,6 +236,28 @@ type BuildLevelsInput struct {
 	// Candidates is the range [from,to) of the ask's candidates whose levels are built; zero: all.
 	Candidates [2]int `json:"candidates,omitzero"`
 	Shared     string `json:"shared,omitempty"` // see [PrepareResult]
+	Relay      Relay  `json:"relay,omitzero"`
+	Reports    bool   `json:"reports,omitempty"` // The workflow wants a [RangeReport] from time to time.
+}
+
+// RangeReport tells a workflow who runs one of its BuildLevels activities, and how far that is.
+type RangeReport struct {
+	Range    [2]int   `json:"range"`         // From and To of the activity
+	Ask      string   `json:"ask,omitempty"` // of the activity
+	Worker   string   `json:"worker"`        // process ID and host
+	Progress Progress `json:"progress"`
+}
+
+// Relay makes a BuildLevels activity one stage of a pipeline. The activity takes the hidden states
+// of each calibration window from the block before From as soon as they exist, so neighboring
+// blocks run at the same time and none is computed twice. An activity with a Relay and without any
+// blocks removes the hidden states that are left.
+type Relay struct {
+	Workers int `json:"workers"` // that are expected to take part; 0 means that there is no relay
+	// Patience is how long to wait for the hidden states of a window. The first window may take
+	// Workers times as long. If Patience is 0, the activity computes missing states itself.
+	Patience time.Duration `json:"patience,omitempty"`
+	Last     bool          `json:"last,omitempty"` // No activity needs the resulting hidden states.
 }
 
 // BuildLevelsResult is the result of workflows.ActivityBuildLevels.
@@ -264,6 +295,8 @@ type PickResult struct {
 	// BuildLevels each.
 	Build  [][2]int `json:"build,omitempty"`
 	Shared string   `json:"shared,omitempty"` // see [PrepareResult]
+
+	RelayWorkers int `json:"relay_workers,omitempty"` // that share Build; see [PrepareResult]
 }
 
 // SearchInput is the input of workflows.Search.
@@ -583,6 +616,16 @@ type Status struct {
 	Training   *Training      `json:"training,omitempty"` // of a training
 	Subnets    *Subnets       `json:"subnets,omitempty"`  // of a search for subnetworks, whose phases have the names of its steps
 	Pending    []Pending      `json:"pending,omitempty"`  // running and waiting activities, filled in by GetStatus
+
+	Blocks BlockProgress `json:"blocks,omitzero"` // of the levels that are being built
+}
+
+// BlockProgress is the progress of a step that has one activity for each block, whose heartbeats
+// therefore say nothing about the whole step. It is zero for other steps.
+type BlockProgress struct {
+	Done    int     `json:"done"`
+	Total   int     `json:"total"`
+	Seconds float64 `json:"seconds,omitempty"` // median time of the blocks that are done
 }
 
 // Pending is an unfinished activity.
