@@ -255,6 +255,10 @@ func fileStage(st payload.Status) (at int, part float64, note string) {
 			part = (float64(st.BankDone) + part) / float64(st.BankRanges)
 		}
 	}
+	if b := st.Blocks; b.Total > 0 { // The pending activities know only their own blocks.
+		part = float64(b.Done) / float64(b.Total)
+		counted = fmt.Sprintf(", %d of %d blocks", b.Done, b.Total)
+	}
 	note = fileStages[at].does + counted
 	if detail := progressNote(st.Pending); detail != "" && detail != fileStages[stageInputs].does {
 		note += ": " + detail // which changes while a block takes long

@@ -35,6 +35,9 @@ func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Se
 // workers measure the pace of the current step, and the later steps are scaled from that.
 func TimeLeftOf(st payload.Status, now time.Time) (left TimeLeft) {
 	step, ok := stepOf(st.Pending)
+	if st.Blocks.Total > 0 {
+		step, ok = stepOfBlocks(st)
+	}
 	if !ok || st.Paused || st.Stopping {
 		return left
 	}
@@ -90,6 +93,23 @@ func stepOf(pending []payload.Pending) (s step, ok bool) {
 	}
 	s.left = max(0, s.left-running/2) // On average, half of each current unit is done.
 	s.unitSeconds = s.UnitSeconds / running
+	return s, true
+}
+
+// stepOfBlocks is [stepOf] for a step with one activity for each block.
+func stepOfBlocks(st payload.Status) (s step, ok bool) {
+	running, b := 0.0, st.Blocks
+	for _, a := range st.Pending {
+		if a.Running {
+			s.Pending = a
+			running++
+		}
+	}
+	if running == 0 || b.Seconds == 0 {
+		return s, false
+	}
+	s.total, s.unitSeconds = float64(b.Total), b.Seconds/running
+	s.left = max(0, float64(b.Total-b.Done)-running/2)
 	return s, true
 }
 
