@@ -162,7 +162,8 @@ func (m *Model) calibrationSpans(windows [][]int32, limit int) []span {
 // calibrateBlock runs the hidden states of all windows through one block of a plan and adds the
 // products of its inputs to grams, if there are any. Block 0 starts with the embeddings. Unless
 // advance is set, the hidden states stay what they were.
-func (m *Model) calibrateBlock(ctx context.Context, windows [][]int32, block int, p plan, hidden []float32, advance bool, grams []Gram, relay Relay) error {
+func (m *Model) calibrateBlock(ctx context.Context, windows [][]int32, block int, p plan, hidden []float32,
+	advance bool, grams []Gram, relay Relay) error {
 	var passes []*pass
 	for i, br := range m.branches {
 		if br.block != block || p.steps[i].dropped {
@@ -217,7 +218,8 @@ func (m *Model) calibrateBlock(ctx context.Context, windows [][]int32, block int
 
 // calibrateHead adds the products of the normed hidden states of all windows to the Gram of the
 // head.
-func (m *Model) calibrateHead(ctx context.Context, windows [][]int32, hidden []float32, grams []Gram, relay Relay) error {
+func (m *Model) calibrateHead(ctx context.Context, windows [][]int32, hidden []float32, grams []Gram,
+	relay Relay) error {
 	for _, s := range m.calibrationSpans(windows, relay.BatchTokens) {
 		b := m.layout(windows, s)
 		b.x, hidden = hidden[:m.stateSize(b.rows)], hidden[m.stateSize(b.rows):]

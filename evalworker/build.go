@@ -76,6 +76,9 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 		}
 	}
 	progress := payload.Progress{Total: int64(in.To - in.From), Unit: "blocks", Note: "calibrating"}
+	if in.Step.Total > 0 {
+		progress.Done, progress.Total = int64(in.Step.Done), int64(in.Step.Total)
+	}
 	if build.Squares != nil {
 		progress.Note = "building"
 	}

@@ -103,6 +103,9 @@ func (w *blockWork) due(ctx workflow.Context, i int) bool {
 func (w *blockWork) build(ctx workflow.Context, i int) (payload.BuildLevelsResult, error) {
 	in := w.in
 	in.From, in.To, in.Reports = w.ranges[i][0], w.ranges[i][1], true
+	if w.singleBlocks() {
+		in.Step = payload.BlockProgress{Done: i, Total: len(w.ranges)}
+	}
 	for {
 		before := w.unfinished(i)
 		if w.workers > 0 {

@@ -60,7 +60,7 @@ func (w *blockWork) table() string {
 		if res := w.results[i]; res != nil {
 			worker, progress = res.Worker, fmt.Sprintf("done in %.1f s", res.Seconds)
 		} else if r := w.reports[i]; r != nil {
-			worker, progress = r.Worker, runningText(r.Progress)
+			worker, progress = r.Worker, w.runningText(r.Progress)
 		}
 		b.WriteString(fmt.Sprintf("| %s | %s | %s |\n", blockNames(w.ranges[i]), worker, progress))
 	}
@@ -68,9 +68,9 @@ func (w *blockWork) table() string {
 }
 
 // runningText describes the progress of a range that a worker has.
-func runningText(p payload.Progress) string {
+func (w *blockWork) runningText(p payload.Progress) string {
 	text := "**running**"
-	if p.Total > 1 {
+	if p.Total > 1 && !w.singleBlocks() {
 		text += fmt.Sprintf(", %d of %d %s", p.Done, p.Total, p.Unit)
 	}
 	if p.Note != "" {

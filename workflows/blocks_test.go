@@ -36,10 +36,11 @@ func TestRelayFollowsTheReportsOfWorkers(t *testing.T) {
 	require.Contains(t, page, "| block 1 |  | waiting for a worker |")
 	require.NotContains(t, page, "block 2")
 	patience := 2 * payload.Tuning{}.WithDefaults().Heartbeat
+	step := func(done int) payload.BlockProgress { return payload.BlockProgress{Done: done, Total: 3} }
 	require.Equal(t, []payload.BuildLevelsInput{
-		{From: 0, To: 1, Reports: true, Relay: payload.Relay{Workers: 2}},
-		{From: 1, To: 2, Reports: true, Relay: payload.Relay{Workers: 2, Patience: patience}},
-		{From: 2, To: 3, Reports: true, Relay: payload.Relay{Workers: 2, Last: true}},
+		{From: 0, To: 1, Reports: true, Step: step(0), Relay: payload.Relay{Workers: 2}},
+		{From: 1, To: 2, Reports: true, Step: step(1), Relay: payload.Relay{Workers: 2, Patience: patience}},
+		{From: 2, To: 3, Reports: true, Step: step(2), Relay: payload.Relay{Workers: 2, Last: true}},
 		{Relay: payload.Relay{Workers: 2}},
 	}, inputs)
 }

@@ -319,7 +319,7 @@ func TestBankIsShared(t *testing.T) {
 	require.NoError(t, e.GetWorkflowError())
 	require.GreaterOrEqual(t, held, 10*time.Minute, "built while the other run did")
 	require.Less(t, held, 12*time.Minute)
-	require.Contains(t, acts.Calls(), "BuildLevels {Folder:/runs/r1 From:0 To:8 Ask: Samples:false Candidates:[0 0] Shared: Relay:{Workers:0 Patience:0s Last:false} Reports:true}")
+	require.Contains(t, acts.Calls(), "BuildLevels {Folder:/runs/r1 From:0 To:8 Ask: Samples:false Candidates:[0 0] Shared: Relay:{Workers:0 Patience:0s Last:false} Reports:true Step:{Done:0 Total:0 Seconds:0}}")
 }
 
 func TestBankStopsAtFirstFailure(t *testing.T) {

@@ -238,6 +238,9 @@ type BuildLevelsInput struct {
 	Shared     string `json:"shared,omitempty"` // see [PrepareResult]
 	Relay      Relay  `json:"relay,omitzero"`
 	Reports    bool   `json:"reports,omitempty"` // The workflow wants a [RangeReport] from time to time.
+	// Step, if it is not zero, is what the activity's progress continues: Done of the step's Total
+	// blocks come before this one.
+	Step BlockProgress `json:"step,omitzero"`
 }
 
 // RangeReport tells a workflow who runs one of its BuildLevels activities, and how far that is.
