@@ -93,7 +93,7 @@ func sweep(dir string) {
 	defer unlock()
 	durable.Sweep(dir, 0)
 	durable.Sweep(filepath.Join(dir, unitsDir), 0)
-	durable.Sweep(filepath.Join(dir, statesDir), time.Hour) // Their writers do not take the lock.
+	_ = durable.Sweep(filepath.Join(dir, statesDir), time.Hour) // Their writers do not take the lock.
 }
 
 // Header returns the header that the bank was created with.

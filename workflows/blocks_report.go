@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	sdkactivity "go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/workflow"
@@ -52,9 +51,8 @@ func blockNames(r [2]int) string {
 
 // table returns a Markdown table of the ranges that have started, with the latest one first.
 func (w *blockWork) table() string {
-	var b strings.Builder
-	b.WriteString(fmt.Sprintf("**%s**: %d of %d ranges done\n\n", w.what, w.done(), len(w.ranges)))
-	b.WriteString("| range | worker | progress |\n|---|---|---|\n")
+	table := fmt.Sprintf("**%s**: %d of %d ranges done\n\n", w.what, w.done(), len(w.ranges))
+	table += "| range | worker | progress |\n|---|---|---|\n"
 	for i := w.started - 1; i >= 0; i-- {
 		worker, progress := "", "waiting for a worker"
 		if res := w.results[i]; res != nil {
@@ -62,9 +60,9 @@ func (w *blockWork) table() string {
 		} else if r := w.reports[i]; r != nil {
 			worker, progress = r.Worker, w.runningText(r.Progress)
 		}
-		b.WriteString(fmt.Sprintf("| %s | %s | %s |\n", blockNames(w.ranges[i]), worker, progress))
+		table += fmt.Sprintf("| %s | %s | %s |\n", blockNames(w.ranges[i]), worker, progress)
 	}
-	return b.String() + "\n"
+	return table + "\n"
 }
 
 // runningText describes the progress of a range that a worker has.
