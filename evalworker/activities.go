@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.temporal.io/sdk/activity"
@@ -31,7 +32,8 @@ type Activities struct {
 	stop    func()
 	stopped context.Context
 	running sync.WaitGroup
-	service *service // nil unless the worker stays and has a store
+	signals atomic.Bool // The activities run on a worker, whose client can signal workflows.
+	service *service    // nil unless the worker stays and has a store
 }
 
 // errHeartbeatFailed replaces the error of an activity whose heartbeat failed. Temporal's client
@@ -58,6 +60,10 @@ func (a *Activities) Wait() { a.running.Wait() }
 
 // Register registers the activities under the names of package workflows.
 func (a *Activities) Register(r worker.ActivityRegistry) {
+	// The client of Temporal's test environments ends the process when it is used.
+	if _, ok := r.(worker.Worker); ok {
+		a.signals.Store(true)
+	}
 	for name, f := range map[string]any{
 		workflows.ActivityPrepare: a.Prepare, workflows.ActivityBuildLevels: a.BuildLevels, workflows.ActivityAdvance: a.Advance, workflows.ActivityMeasureCosts: a.MeasureCosts, workflows.ActivityPick: a.Pick,
 		workflows.ActivityEvaluate: a.Evaluate, workflows.ActivityFinalists: a.Finalists, workflows.ActivityReport: a.Report, workflows.ActivityWriteFiles: a.WriteFiles,
@@ -95,7 +101,7 @@ func (a *Activities) Prepare(ctx context.Context, in payload.PrepareInput) (payl
 // BuildLevels is [Workbench.BuildLevels].
 func (a *Activities) BuildLevels(ctx context.Context, in payload.BuildLevelsInput) (payload.BuildLevelsResult, error) {
 	return withHeartbeat(ctx, a, in, func(ctx context.Context, in payload.BuildLevelsInput, report Reporter) (out payload.BuildLevelsResult, err error) {
-		if in.Reports && activity.IsActivity(ctx) {
+		if in.Reports && a.signals.Load() && activity.IsActivity(ctx) {
 			var stop func()
 			report, stop = reportingRange(ctx, in, report)
 			defer stop()
