@@ -85,7 +85,7 @@ type mergeJSON [2]string
 
 func (m *mergeJSON) UnmarshalJSON(b []byte) error {
 	// Almost all merges are two strings without escapes. Decoding each as JSON again would take
-	// more time than all the rest of the file.
+	// about half of the time that the whole file takes to parse.
 	if parts := bytes.Split(b, []byte(`"`)); len(parts) == 5 && isPlainPair(parts) {
 		*m = mergeJSON{string(parts[1]), string(parts[3])}
 		return nil
