@@ -31,7 +31,7 @@ func TestReplay(t *testing.T) {
 			require.NoError(t, r.ReplayWorkflowHistoryFromJSONFile(quiet, f))
 		})
 	}
-	for _, kind := range []string{"fresh", "grouped", "continued", "retried", "poisoned", "failed", "paused", "stopped", "cancelled", "shared", "trained", "refined", "healed", "subnets", "examples"} {
+	for _, kind := range []string{"fresh", "grouped", "relayed", "continued", "retried", "poisoned", "failed", "paused", "stopped", "cancelled", "shared", "trained", "refined", "healed", "subnets", "examples"} {
 		require.True(t, seen[kind], "no history of a run that was %s", kind)
 	}
 }

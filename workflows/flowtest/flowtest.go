@@ -36,6 +36,7 @@ const (
 // Activities is one fake run folder. The zero value is ready to use.
 type Activities struct {
 	Ranges [][2]int // ranges of blocks that Prepare returns to be built
+	Relay  int      // workers that build them as a pipeline
 	Costs  [][2]int // ranges of text that Prepare returns for the costs of levels
 	Picks  bool     // whether Prepare returns that costs pick the first answer
 	Build  [][2]int // ranges of blocks with levels that the candidates of every ask lack
@@ -123,6 +124,7 @@ func (a *Activities) Prepare(ctx context.Context, in payload.PrepareInput) (payl
 	return payload.PrepareResult{
 		ModelDigest: "m0", BankID: "b0", BankDir: in.Folder + "/bank", Blocks: 8, Ranges: a.Ranges, Costs: a.Costs, Picks: a.Picks, Step: cmp.Or(a.Step, -1),
 		Model: "pretended", SpaceText: "4 units x 2 levels", DenseBytes: 8e6, Files: a.Files,
+		RelayWorkers: a.Relay,
 	}, err
 }
 

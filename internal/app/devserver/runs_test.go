@@ -275,6 +275,7 @@ func TestRuns(t *testing.T) {
 	}{
 		{"fresh", &flowtest.Activities{Ranges: [][2]int{{0, 4}, {4, 8}}}, fresh},
 		{"grouped", &flowtest.Activities{Groups: true, Build: [][2]int{{0, 8}}}, grouped},
+		{"relayed", &flowtest.Activities{Ranges: [][2]int{{0, 2}, {2, 3}}, Relay: 2}, relayed},
 		{"continued", &flowtest.Activities{}, continued},
 		{"retried", &flowtest.Activities{}, retried},
 		{"poisoned", &flowtest.Activities{}, poisoned},
@@ -320,6 +321,30 @@ func fresh(r *rig, _ *flowtest.Activities) {
 		require.NoError(r.t, err)
 		return len(resp.GetExecutions()) >= 1
 	})
+}
+
+// relayed holds each block until a worker has the next one, so it ends only if blocks overlap.
+func relayed(r *rig, acts *flowtest.Activities) {
+	taken := []chan struct{}{make(chan struct{}), make(chan struct{}), make(chan struct{})}
+	acts.Hook = func(ctx context.Context, _ string, in any) error {
+		b, ok := in.(payload.BuildLevelsInput)
+		if !ok || b.From == b.To {
+			return nil
+		}
+		close(taken[b.From])
+		err := workflows.ReportRange(ctx, payload.RangeReport{Range: [2]int{b.From, b.To}, Worker: "test"})
+		if err != nil || b.Relay.Last {
+			return err
+		}
+		select {
+		case <-taken[b.To]:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	r.run("relayed", input("relayed"))
+	require.Equal(r.t, 3, r.status("relayed").Bank.Levels)
 }
 
 // grouped measures its answers before the levels of baselines are built.
