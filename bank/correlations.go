@@ -57,6 +57,12 @@ func (in Inputs) Round() { in.RoundOn(1) }
 
 // RoundOn is [Inputs.Round] on the given number of threads.
 func (in Inputs) RoundOn(threads int) {
+	for i, x := range in.Loadings {
+		in.Loadings[i] = loading(loadingCode(x))
+	}
+	if in.Sum == nil {
+		return
+	}
 	c := in.correlations()
 	in.upper(threads, func(i, first int, row []float32) {
 		for k, x := range row {

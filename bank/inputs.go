@@ -42,11 +42,18 @@ type Inputs struct {
 	// With HasOwn, each expert also has a matrix like Sum.
 	HasOwn bool        `json:"own,omitempty"`
 	Own    [][]float32 `json:"-"`
+	// If Rank is not 0, Diagonal [Cols] and Loadings [Rank][Cols] stand in for Sum. The correlation of
+	// inputs i and j is about Σ Loadings[r][i]·Loadings[r][j] over r.
+	Rank               int       `json:"rank,omitempty"`
+	Diagonal, Loadings []float32 `json:"-"`
 }
 
 // Bytes returns the size of the stored sums.
 func (in Inputs) Bytes() int64 {
 	n := int64(in.Cols)
+	if in.Rank != 0 {
+		return 4*n + 2*n*int64(in.Rank)
+	}
 	triangle := 4 * (n * (n + 1) / 2)
 	if in.Bits == CorrelationBits {
 		triangle = 4*n + n*(n-1)
@@ -90,7 +97,8 @@ func (in Inputs) readSum(threads int, data []byte) (sum []float32, rest []byte) 
 
 // inputsDir holds a file for each block of the model. It begins with a line of JSON, which
 // [storedInputs] describes; the upper triangles follow, row by row, as little-endian float32 or as
-// [correlations], each after the sums of its experts: the squares as float32, and a triangle.
+// [correlations], each after the sums of its experts: the squares as float32, and a triangle. An input
+// of low rank has its diagonal as float32, and then its loadings as multiples of 1/32767 in 16 bits.
 const inputsDir = "inputs"
 
 type storedInputs struct {
@@ -119,7 +127,9 @@ func (b *Bank) EncodeInputs(threads, block int, all []Inputs) (store func() erro
 				data = in.appendSum(threads, data, in.Own[e])
 			}
 		}
-		if !in.NoSum {
+		if in.Rank != 0 {
+			data = in.appendLowRank(data)
+		} else if !in.NoSum {
 			data = in.appendSum(threads, data, in.Sum)
 		}
 	}
@@ -212,7 +222,7 @@ func (b *Bank) parseInputs(path string, data []byte) (*EncodedInputs, error) {
 	}
 	left := int64(len(data))
 	for _, in := range s.Inputs {
-		if left -= in.Bytes(); in.Cols < 1 || in.Cols > maxInputs || left < 0 {
+		if left -= in.Bytes(); in.Cols < 1 || in.Cols > maxInputs || in.Rank < 0 || in.Rank > maxInputs || left < 0 {
 			return nil, corrupt(path, "it has no room for the inputs of %d columns", in.Cols)
 		}
 	}
@@ -225,7 +235,9 @@ func (e *EncodedInputs) Decode(threads int) []Inputs {
 	for k := range all {
 		in := &all[k]
 		data = in.readExperts(threads, data)
-		if !in.NoSum {
+		if in.Rank != 0 {
+			data = in.readLowRank(data)
+		} else if !in.NoSum {
 			in.Sum, data = in.readSum(threads, data)
 		}
 	}

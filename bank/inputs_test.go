@@ -18,6 +18,12 @@ func TestInputs(t *testing.T) {
 	want := []Inputs{{Modules: []string{"q", "k"}, Cols: 3, Tokens: 9, Sum: []float32{1, 2, 3, 2, 4, 5, 3, 5, 6}}, {Modules: []string{"o"}, Cols: 1, Tokens: 9, Sum: []float32{-7}}}
 	want = append(want, Inputs{Modules: []string{"experts"}, Cols: 2, Tokens: 9, NoSum: true,
 		Experts: []int{4, 5}, ByExpert: [][]float32{{1, 3}, {4, 6}}, HasOwn: true, Own: [][]float32{{1, 2, 2, 3}, {4, 5, 5, 6}}})
+	wide := Inputs{Modules: []string{"down"}, Cols: 3, Tokens: 9, Rank: 2, Diagonal: []float32{1e-9, 0, 7e9},
+		Loadings: []float32{0.3, 0, -1, -0.7, 0, 1e-3}}
+	if wide.Round(); math.Abs(float64(wide.Loadings[0])-0.3) > 0.5/math.MaxInt16 {
+		t.Errorf("0.3 was rounded to %v", wide.Loadings[0])
+	}
+	want = append([]Inputs{wide}, want...)
 	if err := b.PutInputs(3, want); err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,17 @@ type Gram struct {
 	// Peak is the largest sum of the magnitudes of 32 neighbouring features, from a multiple of 32
 	// on, at any position. Runtimes round inputs in such blocks. 0: it is not known.
 	Peak float32
+	// With [Relay.LowRank], a wide input has Diagonal [Cols] and Loadings [rank x Cols] in place of
+	// Sum. The correlation of features i and j is about Σ Loadings[r][i]·Loadings[r][j] over r.
+	Diagonal, Loadings []float32
+
+	sketch   []float32 // [rows x Cols], until it is reduced to Loadings
+	sketched int       // positions that it holds
 }
+
+// shared reports whether the positions are summed up for all matrices together, unlike those that
+// the last matrices of experts read.
+func (g *Gram) shared() bool { return g.Sum != nil || g.sketch != nil }
 
 // HasOwnGrams reports whether calibration on so many tokens gives each expert a Gram matrix of its
 // own for an input of so many features. It does so where the average expert sees two tokens for
@@ -46,6 +56,9 @@ func (g Gram) Squares() []float64 {
 		if g.Sum != nil {
 			squares[i] = float64(g.Sum[i*g.Cols+i])
 			continue
+		}
+		if g.Diagonal != nil {
+			squares[i] = float64(g.Diagonal[i])
 		}
 		for _, sums := range g.ByExpert {
 			squares[i] += float64(sums[i])
@@ -106,7 +119,7 @@ func (m *Model) calibrate(ctx context.Context, windows [][]int32, from, to int,
 		relay := relay.at(l, from, to)
 		var grams []Gram
 		if l >= from {
-			grams = m.grams(l, tokens)
+			grams = m.grams(l, tokens, relay.LowRank)
 		}
 		switch {
 		case l == m.config.Layers:
@@ -121,8 +134,9 @@ func (m *Model) calibrate(ctx context.Context, windows [][]int32, from, to int,
 		}
 		m.Trim() // no later block needs these weights, and visit may need their memory
 		if l >= from {
-			for _, g := range grams {
+			for i, g := range grams {
 				m.mirror(g)
+				m.reduce(&grams[i])
 			}
 			if err := visit(l, grams); err != nil {
 				return err
@@ -241,7 +255,7 @@ func (m *Model) calibrateHead(ctx context.Context, windows [][]int32, hidden []f
 }
 
 // grams returns the zero Grams of a block, in the order of its inputs, or the Gram of the head.
-func (m *Model) grams(block, tokens int) []Gram {
+func (m *Model) grams(block, tokens int, lowRank bool) []Gram {
 	if n := m.config.Hidden; block == m.config.Layers {
 		return []Gram{{Modules: []string{m.config.HeadUnit()}, Cols: n, Tokens: tokens, Sum: machine.Floats(n * n)}}
 	}
@@ -251,17 +265,19 @@ func (m *Model) grams(block, tokens int) []Gram {
 			continue
 		}
 		for _, of := range br.mixer.inputs() {
-			grams = append(grams, m.gram(br, of, tokens))
+			grams = append(grams, m.gram(br, of, tokens, lowRank))
 		}
 	}
 	return grams
 }
 
 // gram returns the zero Gram of the modules of a branch that share an input.
-func (m *Model) gram(br *branch, modules []int, tokens int) Gram {
+func (m *Model) gram(br *branch, modules []int, tokens int, lowRank bool) Gram {
 	first := br.modules[modules[0]]
 	g := Gram{Cols: first.cols, Tokens: tokens}
-	if !first.stack || !first.role.Last() {
+	if lowRank && !first.stack && IsWide(m.config, g.Cols) {
+		g.startSketch()
+	} else if !first.stack || !first.role.Last() {
 		g.Sum = machine.Floats(g.Cols * g.Cols)
 	}
 	if first.stack {
@@ -286,7 +302,7 @@ func (m *Model) products(ctx context.Context, t *tap, grams []Gram) error {
 	type job struct{ input, first int }
 	var jobs []job
 	for i, g := range grams {
-		if g.Sum == nil {
+		if !g.shared() {
 			continue
 		}
 		for first := 0; first < g.Cols; first += gramRows {
@@ -297,8 +313,17 @@ func (m *Model) products(ctx context.Context, t *tap, grams []Gram) error {
 	err := m.runUntil(ctx, len(jobs), func(i int, s *scratch) {
 		j, g := jobs[i], &grams[jobs[i].input]
 		peaks[i] = t.peak(j.input, j.first, min(j.first+gramRows, g.Cols))
-		t.product(g, j.input, j.first, s)
+		if g.sketch != nil {
+			t.sketch(g, j.input, j.first)
+		} else {
+			t.product(g, j.input, j.first, s)
+		}
 	})
+	for i := range grams {
+		if grams[i].sketch != nil {
+			grams[i].sketched += tokensOf(t.windows)
+		}
+	}
 	for i, j := range jobs {
 		grams[j.input].Peak = max(grams[j.input].Peak, peaks[i])
 	}

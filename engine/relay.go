@@ -19,10 +19,13 @@ type Relay struct {
 	// BatchTokens limits the tokens that are computed together, but not to less than a window.
 	// Smaller batches let the next block start sooner.
 	BatchTokens int
+	// LowRank gives wide inputs (see [IsWide]) a diagonal and loadings in place of their Gram matrix.
+	// Time and memory are then linear in their width.
+	LowRank bool
 }
 
 // CalibrateRelayed is [Model.Calibrate] on the dense model as one stage of a pipeline. The Grams
-// have the same bits as those of Calibrate.
+// have the same bits however the blocks and batches are divided, and full ones those of Calibrate.
 func (m *Model) CalibrateRelayed(ctx context.Context, windows [][]int32, from, to int, relay Relay,
 	visit func(block int, grams []Gram) error) error {
 	return m.calibrate(ctx, windows, from, to, visit, nil, relay)

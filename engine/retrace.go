@@ -188,7 +188,7 @@ func (t *retrace) branch(step int) error {
 		if input == len(inputs)-1 { // nothing needs the dense states before the branch any more
 			advanced, behind = behind[:1], behind[1:]
 		}
-		err := t.ask(t.m.gram(br, modules, t.tokens), advanced, func(b *batch, sums *Deviation) error {
+		err := t.ask(t.m.gram(br, modules, t.tokens, false), advanced, func(b *batch, sums *Deviation) error {
 			return t.observe(b, step, input, sums, advanced != nil)
 		})
 		if err != nil {
@@ -213,7 +213,7 @@ func (t *retrace) head() error {
 	if c.TieEmbeddings || !t.want(c.HeadUnit()) {
 		return nil
 	}
-	return t.ask(t.m.grams(c.Layers, t.tokens)[0], nil, func(b *batch, sums *Deviation) error {
+	return t.ask(t.m.grams(c.Layers, t.tokens, false)[0], nil, func(b *batch, sums *Deviation) error {
 		if err := t.normed(b, &t.m.norm); err != nil {
 			return err
 		}

@@ -18,6 +18,7 @@ const maxInputs = 4
 // together.
 type tap struct {
 	numerics Numerics
+	windows  [][]int32
 	start    []int // first position of each window
 	rows     int
 	grams    []Gram // that the inputs are for
@@ -32,7 +33,7 @@ type tap struct {
 // tap returns the model's tap, prepared for a batch and the inputs of grams.
 func (m *Model) tap(b *batch, grams []Gram) *tap {
 	t := &m.inputs
-	t.numerics, t.start, t.rows, t.grams = m.numerics, t.start[:0], 0, grams
+	t.numerics, t.windows, t.start, t.rows, t.grams = m.numerics, b.windows, t.start[:0], 0, grams
 	gaps := false
 	for _, w := range b.windows {
 		t.start = append(t.start, t.rows)
@@ -44,7 +45,7 @@ func (m *Model) tap(b *batch, grams []Gram) *tap {
 		t.rows += n
 	}
 	for i, g := range grams {
-		if g.Sum == nil {
+		if !g.shared() {
 			continue
 		}
 		n := ceil(g.Cols, panelRows) * t.rows

@@ -111,7 +111,7 @@ func (w *Workbench) buildNeeded(ctx context.Context, r *rundir.Run, need map[str
 	if err != nil {
 		return build.Result, err
 	}
-	relay := builder.Relay{Relay: in.Relay, Bank: b, States: states, Note: note}
+	relay := builder.Relay{Relay: in.Relay, Edition: build.Edition, Bank: b, States: states, Note: note}
 	stage := relay.Stage(by)
 	s.Trim() // the Gram matrices and their factors need the memory
 	machine.CollectLargeHeap()

@@ -66,7 +66,7 @@ func TestRealModel(t *testing.T) {
 		levels = append(levels, l)
 	}
 	const first, last = 4, 6
-	build := &builder.Builder{Bank: b, Checkpoint: s.Checkpoint, Threads: s.Threads, Edition: level.LatestEdition}
+	build := &builder.Builder{Bank: b, Checkpoint: s.Checkpoint, Threads: s.Threads, Edition: level.SecondEdition}
 	need := map[string][]level.Level{}
 	for _, m := range s.Config().Modules() {
 		need[m.Name] = levels

@@ -52,7 +52,7 @@ func (r *relayRun) file(t *testing.T, model string, workers int) string {
 	require.NoError(t, err)
 	folder := runtest.NewFolder(t, model, func(j *jobs.Run) {
 		j.Deployable, j.Target, j.Types = jobs.DeployableGGUF, "bpw=6", []string{"q8_0", "q4_0"}
-		j.Group, j.Bits, j.Method, j.QuantMethod = 0, nil, jobs.MethodGuided, "gptq"
+		j.Group, j.Bits, j.Method, j.QuantMethod = 0, nil, jobs.MethodGuided, jobs.QuantCD
 		j.Workers = workers
 	})
 	job, err := jobs.ReadRun(folder)
@@ -120,7 +120,7 @@ func (r *relayRun) build(ctx context.Context, in payload.BuildLevelsInput) (payl
 }
 
 func TestWorkersRelayHiddenStates(t *testing.T) {
-	model := modeltest.FolderOf(t, modeltest.Model{Layers: 3, Hidden: 32, Heads: 4, KVHeads: 2, HeadDim: 8, FFN: 64})
+	model := modeltest.FolderOf(t, modeltest.Model{Layers: 3, Hidden: 32, Heads: 4, KVHeads: 2, HeadDim: 8, FFN: wideFFN})
 	want := new(relayRun).file(t, model, 1)
 	const n = relayWindows
 

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/evalworker/rundir"
 	"github.com/paretopress/paretopress/evalworker/runtest"
@@ -55,4 +57,33 @@ func TestReleasedRuns(t *testing.T) {
 			}
 		})
 	}
+}
+
+// wideFFN is an MLP size whose inputs get a low rank in the third edition.
+const wideFFN = 4352
+
+// TestReleasedWideRun is like TestReleasedRuns for a run that commit 624e9e46 has prepared. It must
+// keep the full Gram matrix of a wide input, whereas a new run stores a small part of that.
+func TestReleasedWideRun(t *testing.T) {
+	modeltest.Slow(t)
+	tiny := modeltest.FolderOf(t, modeltest.Model{Layers: 1, Hidden: 32, Heads: 4, KVHeads: 2, HeadDim: 8, FFN: wideFFN})
+	run := func(before []byte) (front string, inputs int) {
+		folder := runtest.NewFolder(t, tiny, func(j *jobs.Run) {
+			j.Deployable, j.Target, j.Types = jobs.DeployableGGUF, "bpw=5", []string{"q8_0", "q4_0", "q4_K", "iq3_s"}
+			j.Group, j.Bits, j.Method, j.QuantMethod = 0, nil, jobs.MethodGuided, jobs.QuantCD
+		})
+		if before != nil {
+			runtest.WriteFile(t, filepath.Join(folder, jobdir.Prepared), before)
+		}
+		runtest.Run(t, folder, Options{})
+		r, err := rundir.Open(folder)
+		require.NoError(t, err)
+		inputs = len(runtest.ReadFile(t, filepath.Join(r.BankDir(), "inputs", "000000")))
+		return durable.Digest(runtest.ReadFile(t, filepath.Join(folder, jobdir.Front)))[:16], inputs
+	}
+	front, full := run(runtest.ReadFile(t, filepath.Join("testdata", "released", "wide.json")))
+	require.Equal(t, "5e5fd84becdf4e0d", front)
+	require.Greater(t, full, wideFFN*wideFFN)
+	_, low := run(nil)
+	require.Less(t, low, full/10)
 }

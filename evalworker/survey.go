@@ -72,6 +72,6 @@ func (w *Workbench) openSurvey(ctx context.Context, folder string, levels []leve
 		return nil, c, fault.Job("--levels: none of them fits a module of the model")
 	}
 	r.Prepared = o.Pins(r.Space)
-	r.Prepared.Bank = o.BankHeader(level.LatestEdition, levels)
+	r.Prepared.Bank = o.BankHeader(min(level.EditionFor(levels), inputs.Edition(o.Job, c)), levels)
 	return r, c, r.Pin(o.Split, nil)
 }

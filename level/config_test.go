@@ -242,7 +242,18 @@ func TestVersions(t *testing.T) {
 	if got, want := VersionsIn(FirstEdition, []Level{cd}), "magnitude/1 sparsegpt/2 wanda/1 rtn/1 gptq/2 cd/2 ggml/2 int8/1 fp8/1"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	for versions, want := range map[string]Edition{first: FirstEdition, "samples/1 " + first: FirstEdition, Versions(nil): LatestEdition} {
+	second := "magnitude/1 sparsegpt/3 wanda/1 rtn/1 gptq/3 cd/3 ggml/2 int8/1 fp8/1"
+	if got := VersionsIn(SecondEdition, []Level{cd}); got != second {
+		t.Errorf("%s, want %s", got, second)
+	}
+	pruned, err := Parse("sparsegpt-0.50")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for versions, want := range map[string]Edition{
+		first: FirstEdition, "samples/1 " + first: FirstEdition, second: SecondEdition, Versions(nil): SecondEdition,
+		Versions([]Level{cd, {}}): ThirdEdition, Versions([]Level{cd, pruned}): SecondEdition,
+	} {
 		if got := EditionOf(versions); got != want {
 			t.Errorf("%s: edition %d, want %d", versions, got, want)
 		}

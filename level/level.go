@@ -358,6 +358,16 @@ func (l Level) OrdersInputs() bool {
 	return is && o.OrdersInputs()
 }
 
+// Factorize computes the factorization of f that Build will use, if that has an order of its own. It
+// takes all threads of f, whereas the first of several calls of Build would keep the others waiting.
+func (l Level) Factorize(f *Factor) {
+	if s, ok := l.operator.(quant.Spec); ok && s.SweepsGroups(f) {
+		f.OrderByGroups()
+	} else if l.OrdersInputs() {
+		f.OrderByInput()
+	}
+}
+
 // Pruned reports whether the level removes some weights and stores the others in 16 bits.
 func (l Level) Pruned() bool {
 	_, ok := l.operator.(prune.Spec)

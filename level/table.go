@@ -1,6 +1,7 @@
 package level
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -36,8 +37,9 @@ type Method struct {
 	Version     string            // version of the computation, as recorded by banks; changes whenever the stored weights change
 	Activations quant.Activations // format of 8 bits that +a8 rounds inputs to; zero: there is none
 
-	first string                              // version in the first edition; empty: the same
-	parse func(name string) (Operator, error) // nil: not an operator
+	first  string                              // version in the first edition; empty: the same
+	second string                              // version in the second edition; empty: the same as Version
+	parse  func(name string) (Operator, error) // nil: not an operator
 }
 
 // Methods returns the table.
@@ -57,7 +59,7 @@ var methods = []Method{
 	{Name: "rtn", Examples: []string{"rtn-4b-g64", "rtn-8b-gall-sym", "rtn-4b-g64-bf16"}, Description: "group-wise integers, rounded to nearest", Version: "rtn/1", Activations: quant.ActivationsINT8, parse: quantized},
 	{Name: "gptq", Examples: []string{"gptq-3b-g64", "gptq-4b-g128-sym", "gptq-q4_K"}, Description: "group-wise integers or a ggml type; later columns compensate for errors", Needs: Gram, Version: "gptq/3", first: "gptq/2", Activations: quant.ActivationsINT8, parse: operator(quant.Parse)},
 	{Name: "actorder", Examples: []string{"actorder-3b-g64"}, Description: "like gptq with static groups; columns with the largest inputs go first", Needs: Gram, Version: "actorder/2", first: "actorder/1", Activations: quant.ActivationsINT8, parse: operator(quant.Parse)},
-	{Name: "cd", Examples: []string{"cd-3b-g64", "cd-4b-g128-sym", "cd-q3_K", "cd-4b-g64-bf16"}, Description: "like gptq, then codes and scales refined by coordinate descent", Needs: Gram, Version: "cd/3", first: "cd/2", Activations: quant.ActivationsINT8, parse: quantized},
+	{Name: "cd", Examples: []string{"cd-3b-g64", "cd-4b-g128-sym", "cd-q3_K", "cd-4b-g64-bf16"}, Description: "like gptq, then codes and scales refined by coordinate descent", Needs: Gram, Version: "cd/4", first: "cd/2", second: "cd/3", Activations: quant.ActivationsINT8, parse: quantized},
 	{Name: "awq", Examples: []string{"awq-4b-g128", "awq-3b-g64-sym"}, Description: "group-wise integers; columns are first scaled by activation magnitude", Needs: Gram, Version: "awq/2", first: "awq/1", parse: operator(quant.ParseAWQ)},
 	{Name: "squeeze", Examples: []string{"squeeze-3b", "squeeze-4b", "squeeze-3b-s0.45"}, Description: "a codebook for each row by weighted k-means; outliers may keep 16 bits", Needs: MeanSquares, Version: "squeeze/2", parse: operator(quant.ParseSqueeze)},
 	{Name: "lean", Examples: []string{"lean-3b"}, Description: "a codebook for each row by weighted k-means, errors absorbed by later columns", Needs: Gram, Version: "lean/4", first: "lean/3", parse: operator(quant.ParseLean)},
@@ -85,14 +87,32 @@ var recorded = []string{"magnitude", "sparsegpt", "wanda", "rtn", "gptq", "ggml"
 // methods.
 type Edition = obs.Edition
 
-// The first edition, that of banks which the first releases made, and the one that new banks have.
+// The editions. A new bank has the one that [EditionFor] returns.
 const (
 	FirstEdition  = obs.FirstEdition
-	LatestEdition = obs.LatestEdition
+	SecondEdition = obs.SecondEdition
+	ThirdEdition  = obs.ThirdEdition
+	LatestEdition = SecondEdition // the latest in which every method can be built
 )
 
+// EditionFor returns the latest edition that can build some levels. The third keeps no full Gram
+// matrix of a wide input, which only the method cd can do without.
+func EditionFor(levels []Level) Edition {
+	edition := SecondEdition
+	for _, l := range levels {
+		if l.Needs() != Gram {
+			continue
+		}
+		if l.method.Name != "cd" {
+			return SecondEdition
+		}
+		edition = ThirdEdition
+	}
+	return edition
+}
+
 // Versions returns the versions of the methods of some levels, as new banks record them.
-func Versions(levels []Level) string { return VersionsIn(LatestEdition, levels) }
+func Versions(levels []Level) string { return VersionsIn(EditionFor(levels), levels) }
 
 // VersionsIn returns the versions of the methods of some levels in an edition.
 func VersionsIn(e Edition, levels []Level) string {
@@ -108,16 +128,22 @@ func VersionsIn(e Edition, levels []Level) string {
 
 // EditionOf returns the edition of a bank that recorded some versions.
 func EditionOf(versions string) Edition {
-	if slices.Contains(strings.Fields(versions), methodOf("gptq").first) { // which every bank records
+	switch all := strings.Fields(versions); {
+	case slices.Contains(all, methodOf("gptq").first): // which every bank records
 		return FirstEdition
+	case slices.Contains(all, methodOf("cd").Version):
+		return ThirdEdition
 	}
-	return LatestEdition
+	return SecondEdition
 }
 
 // version returns the version of a method in an edition.
 func (m Method) version(e Edition) string {
-	if e == FirstEdition && m.first != "" {
-		return m.first
+	switch e {
+	case FirstEdition:
+		return cmp.Or(m.first, m.Version)
+	case SecondEdition:
+		return cmp.Or(m.second, m.Version)
 	}
 	return m.Version
 }

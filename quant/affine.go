@@ -86,11 +86,7 @@ func (a Affine) build(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix
 	case Imatrix:
 		return s.round(w, rows, cols, meanSquares(f))
 	}
-	passes := cdPasses(f.Edition())
-	if f.SweepOnly {
-		passes = 0
-	}
-	return (&descent{scales: s, affine: true, part: l.Group, block: l.Group}).build(w, rows, cols, f, passes)
+	return (&descent{scales: s, affine: true, part: l.Group, block: l.Group}).build(w, rows, cols, f, cdPasses(f))
 }
 
 // affineScales are the [scales] of an Affine level. A part is a block.

@@ -44,7 +44,7 @@ func TestCDBeatsGPTQ(t *testing.T) {
 		grams[i], weights[i] = obstest.Gram(r, cols), heavy(r, rows*cols)
 	}
 	for i := range 2 * len(cdLayouts()) {
-		layout, edition := cdLayouts()[i/2], []obs.Edition{obs.FirstEdition, obs.LatestEdition}[i%2]
+		layout, edition := cdLayouts()[i/2], []obs.Edition{obs.FirstEdition, obs.SecondEdition}[i%2]
 		var byCD, byGPTQ float64
 		for i, w := range weights {
 			f, err := edition.New(nil, grams[i], cols, obstest.Tokens)
@@ -158,7 +158,7 @@ func TestCDWithDiagonalHessian(t *testing.T) {
 		g[j*cols+j] = float32(math.Exp(2 * r.NormFloat64()))
 	}
 	w := heavy(r, rows*cols)
-	for edition, most := range map[obs.Edition]float64{obs.FirstEdition: 1 + 1e-6, obs.LatestEdition: 1.02} {
+	for edition, most := range map[obs.Edition]float64{obs.FirstEdition: 1 + 1e-6, obs.SecondEdition: 1.02} {
 		f, err := edition.New(nil, g, cols, obstest.Tokens)
 		if err != nil {
 			t.Fatal(err)

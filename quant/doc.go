@@ -29,8 +29,9 @@
 // The plain name of a ggml type (q4_K, iq4_nl, mxfp4) selects a search for the least squared error,
 // without error feedback. The prefix imatrix- weights the errors by the mean squared activations.
 // The prefix gptq- adds error feedback; for types in which one code stands for several weights,
-// such as iq3_s, it works on 8 weights at a time. For the other types, the prefix cd- adds
-// coordinate descent after that. Errors are measured on the weights as ggml decodes them.
+// such as iq3_s, it works on 8 weights at a time. The prefix cd- adds coordinate descent after
+// that. In the third edition, it sweeps the columns in groups and chooses each scale when it reaches
+// its columns; see [obs.Factor.SweepGroups]. Errors are measured on the weights as ggml decodes them.
 //
 // The prefix grid- recovers the grid of weights that are already quantized; see [OnGrid].
 package quant

@@ -19,7 +19,7 @@ import (
 )
 
 // TestPeerTimes builds levels at the request of bench/peers/time_codebooks.py, which runs llama.cpp
-// in between. A directory holds a matrix in weights.f32 and its Gram matrix in gram.f32. The test
+// in between. A directory holds a matrix in weights.f32 and 512 of its inputs in inputs.f32. The test
 // prints the CPU seconds of the factorization. For each level of a codebook type on standard input,
 // it then prints the CPU seconds and a digest of the result.
 func TestPeerTimes(t *testing.T) {
@@ -41,17 +41,19 @@ func TestPeerTimes(t *testing.T) {
 		return time.Duration(usage.Utime.Nano() + usage.Stime.Nano()).Seconds()
 	}
 	const tokens = 16384 // A default run calibrates on so many.
-	w, gram := read("weights.f32"), read("gram.f32")
-	cols := 1
-	for cols*cols < len(gram) {
-		cols++
+	w, inputs := read("weights.f32"), read("inputs.f32")
+	cols := len(inputs) / obs.Rank
+	f := lowRankOf(t, inputs, cols)
+	if cols <= obs.Wide {
+		gram := gramOfRows(inputs, cols)
+		obs.Shrink(gram, cols, tokens)
+		var err error
+		f, err = obs.ThirdEdition.New(nil, gram, cols, tokens)
+		require.NoError(t, err)
 	}
-	obs.Shrink(gram, cols, tokens)
 
 	began := seconds()
-	f, err := obs.New(gram, cols, tokens)
-	require.NoError(t, err)
-	f.InverseDiag() // The factorization waits for its first use.
+	f.OrderByGroups()
 	require.NoError(t, f.Failure())
 	fmt.Println(seconds() - began)
 

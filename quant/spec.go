@@ -168,6 +168,12 @@ func (s Spec) OrdersInputs() bool {
 	return (s.method == CD || s.method == ActOrder) && (s.ggml == 0 || s.ggml.Codebook() == nil)
 }
 
+// SweepsGroups reports whether Build, given f, needs only what [obs.Factor.OrderByGroups] computes.
+// OrdersInputs does not apply then.
+func (s Spec) SweepsGroups(f *obs.Factor) bool {
+	return s.method == CD && s.ggml != 0 && f.Edition() >= obs.ThirdEdition
+}
+
 // calibrated reports whether Build needs the factor of the module's Hessian.
 func (s Spec) calibrated() bool {
 	return s.method == GPTQ || s.method == ActOrder || s.method == CD || s.method == Imatrix
@@ -203,9 +209,13 @@ func (s Spec) Build(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix, 
 // build is Build for arguments that it has checked.
 func (s Spec) build(w []float32, rows, cols int, f *obs.Factor) (packed.Matrix, error) {
 	switch {
+	case s.SweepsGroups(f) && s.ggml.Codebook() != nil:
+		return sweepCodebook(s.ggml, w, rows, cols, f)
+	case s.SweepsGroups(f):
+		return sweepGroups(s.ggml, w, rows, cols, f)
 	case s.method == ActOrder, s.method == CD:
-		passes := cdPasses(f.Edition())
-		if s.method == ActOrder || f.SweepOnly { // how the descent begins
+		passes := cdPasses(f)
+		if s.method == ActOrder { // how the descent begins
 			passes = 0
 		}
 		return s.descend(w, rows, cols, f, passes)

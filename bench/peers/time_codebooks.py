@@ -90,7 +90,7 @@ def main() -> None:
     table = []
     with tempfile.TemporaryDirectory() as directory, contextlib.ExitStack() as stack:
         weights.tofile(os.path.join(directory, "weights.f32"))
-        (inputs.T @ inputs).tofile(os.path.join(directory, "gram.f32"))
+        inputs.tofile(os.path.join(directory, "inputs.f32"))
         tests = [stack.enter_context(started(binary, directory)) for binary in args.binaries]
         for name in TYPES:
             # Both sides build their tables for a type at its first use, which must not count.

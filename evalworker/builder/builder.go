@@ -202,12 +202,16 @@ func (b *Builder) put(m *moduleLevels) error {
 
 // Factor returns what operators need to know of the input that some modules share. If the bank's
 // levels are rotated, it rotates the Gram matrix in place.
-func (b *Builder) Factor(ctx context.Context, g evaluator.Gram) (*obs.Factor, error) {
+func (b *Builder) Factor(ctx context.Context, g evaluator.Gram) (f *obs.Factor, err error) {
 	rotation := b.rotation(g)
 	if rotation > 0 {
 		rotateGram(onThreads(ctx, b.Threads), g.Sum, g.Cols, rotation)
 	}
-	f, err := b.Edition.New(onThreads(ctx, b.Threads), g.Sum, g.Cols, g.Tokens)
+	if g.Loadings == nil {
+		f, err = b.Edition.New(onThreads(ctx, b.Threads), g.Sum, g.Cols, g.Tokens)
+	} else {
+		f, err = obs.NewLowRank(obs.LowRank{Squares: g.Diagonal, Loadings: g.Loadings}, g.Tokens)
+	}
 	if err != nil {
 		return nil, fault.Job("builder: Hessian of %s: %w", g.Modules[0], err)
 	}

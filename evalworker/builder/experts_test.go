@@ -84,7 +84,7 @@ func testByExpert(t *testing.T, late bool) {
 			store, err := bank.Create(filepath.Join(t.TempDir(), "bank"), bank.Header{Model: "m"})
 			require.NoError(t, err)
 			t.Cleanup(func() { _ = store.Close() })
-			b := &Builder{Bank: store, Checkpoint: ck, Threads: 2, Edition: level.LatestEdition, ByExpert: true, LateScales: late}
+			b := &Builder{Bank: store, Checkpoint: ck, Threads: 2, Edition: level.SecondEdition, ByExpert: true, LateScales: late}
 			if rows != nil {
 				b.Sample = func(string, model.Weights) []int { return rows }
 			}
@@ -142,7 +142,7 @@ func TestPruneExperts(t *testing.T) {
 			if !own {
 				gram.Own, gram.ByExpert[0][5] = nil, 1e9
 			}
-			b := &Builder{Bank: store, Checkpoint: ck, Threads: 1, Edition: level.LatestEdition, ByExpert: true}
+			b := &Builder{Bank: store, Checkpoint: ck, Threads: 1, Edition: level.SecondEdition, ByExpert: true}
 			require.NoError(t, b.Block(t.Context(), map[string][]level.Level{module.Name: {l}}, []evaluator.Gram{gram}, func(string) {}))
 			require.Equal(t, l.Bytes(module.Rows, module.Cols), b.Result.Bytes, name)
 			if own || !l.Pruned() {

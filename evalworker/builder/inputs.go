@@ -39,16 +39,29 @@ func ReadsFirst(m model.Module) bool {
 	return m.Input == m.Name
 }
 
-// InputBytes returns the size of a model's Gram matrices in a bank of an edition: 100 MB for
-// SmolLM2-135M, 8 GB for a model of 8 billion weights, and twice that in the first edition.
+// InputBytes returns the size of a model's Gram matrices in a bank of an edition. It is 100 MB for
+// SmolLM2-135M. A model of 8 billion weights takes 2 GB in the third edition, 8 GB in the second and
+// 16 GB in the first.
 func InputBytes(e level.Edition, c model.Config) (n int64) {
-	triangle := func(cols int) int64 { return bank.Inputs{Cols: cols, Bits: inputBits(e)}.Bytes() }
+	stored := func(cols int) int64 {
+		in := bank.Inputs{Cols: cols, Bits: inputBits(e)}
+		if HasLowRank(e, c, cols) {
+			in.Rank = obs.Rank
+		}
+		return in.Bytes()
+	}
 	for _, m := range c.BranchModules() {
 		if ReadsFirst(m) {
-			n += triangle(m.Cols)
+			n += stored(m.Cols)
 		}
 	}
-	return n + triangle(c.Hidden)
+	return n + stored(c.Hidden)
+}
+
+// HasLowRank reports whether the built-in engine gives an input of so many features a low rank in
+// place of its Gram matrix, when it calibrates for a bank of an edition.
+func HasLowRank(e level.Edition, c model.Config, cols int) bool {
+	return e >= level.ThirdEdition && evaluator.IsWide(c, cols)
 }
 
 // ExpertInputBytes returns what the sums of single experts add to [InputBytes], after calibration
@@ -86,11 +99,13 @@ func Calibrate(ctx context.Context, s *evaluator.Slot, b *bank.Bank, windows [][
 		return ctx.Err()
 	}
 	bits := inputBits(edition)
+	s = Relay{Edition: edition}.Stage(s)
 	return s.Calibrate(ctx, windows, from, to, func(block int, grams []evaluator.Gram) error {
 		if keep {
 			var stored []bank.Inputs
 			for _, g := range grams {
 				in := bank.Inputs{Modules: g.Modules, Cols: g.Cols, Tokens: g.Tokens, Sum: g.Sum, Bits: bits, Peak: finite(g.Peak)}
+				in.Rank, in.Diagonal, in.Loadings = len(g.Loadings)/g.Cols, g.Diagonal, g.Loadings
 				if g.ByExpert != nil {
 					in.Experts, in.ByExpert, in.NoSum = g.Experts, g.ByExpert, g.Sum == nil
 					in.Own, in.HasOwn = g.Own, g.Own != nil
@@ -125,7 +140,10 @@ func visitStored(ctx context.Context, threads int, b *bank.Bank, from, to int, v
 		}
 		var grams []evaluator.Gram
 		for _, in := range next.Decode(threads) {
-			grams = append(grams, evaluator.Gram{Modules: in.Modules, Cols: in.Cols, Tokens: in.Tokens, Sum: in.Sum, Peak: in.Peak, Experts: in.Experts, ByExpert: in.ByExpert, Own: in.Own})
+			grams = append(grams, evaluator.Gram{
+				Modules: in.Modules, Cols: in.Cols, Tokens: in.Tokens, Sum: in.Sum, Peak: in.Peak,
+				Experts: in.Experts, ByExpert: in.ByExpert, Own: in.Own, Diagonal: in.Diagonal, Loadings: in.Loadings,
+			})
 		}
 		read(from + 1)
 		if err := visit(from, grams); err != nil {
@@ -163,8 +181,8 @@ func PutPeaks(b *bank.Bank, block int, grams []evaluator.Gram) error {
 	return b.PutPeaks(block, peaks)
 }
 
-// Condition makes Gram matrices, in place, what operators of the second edition expect: rounded as
-// a bank stores them, and shrunk by [obs.Shrink].
+// Condition makes Gram matrices, in place, what operators expect after the first edition: rounded
+// as a bank stores them, and shrunk by [obs.Shrink].
 func Condition(grams []evaluator.Gram) { ConditionOn(1, grams) }
 
 // ConditionOn is [Condition] on the given number of threads.
@@ -173,6 +191,7 @@ func ConditionOn(threads int, grams []evaluator.Gram) {
 		if g.Sum != nil { // embeddings, which are looked up, and importance files have none
 			condition(threads, g.Sum, g.Cols, g.Tokens)
 		}
+		bank.Inputs{Loadings: g.Loadings}.Round() // Their factor shrinks them.
 	}
 }
 

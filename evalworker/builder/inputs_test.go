@@ -22,7 +22,7 @@ func TestStoredInputsOnFullDisk(t *testing.T) {
 	defer pool.Release(s)
 	l, err := level.Parse("cd-q4_0")
 	require.NoError(t, err)
-	b, err := bank.Create(t.TempDir(), bank.Header{Model: "m", Operators: level.VersionsIn(level.LatestEdition, []level.Level{l})})
+	b, err := bank.Create(t.TempDir(), bank.Header{Model: "m", Operators: level.VersionsIn(level.SecondEdition, []level.Level{l})})
 	require.NoError(t, err)
 	defer func() { _ = b.Close() }()
 	tokens := func(window ...int32) (n int) {

@@ -38,7 +38,6 @@ const pieceRows = 128
 func buildLevels(ctx context.Context, threads int, jobs []levelJob, note func(string)) error {
 	type piece struct{ job, index, first, rows, matrix int }
 	var all []piece
-	ordered := map[*obs.Factor]bool{}
 	for i := range jobs {
 		j := &jobs[i]
 		n, at := 0, 0
@@ -54,9 +53,8 @@ func buildLevels(ctx context.Context, threads int, jobs []levelJob, note func(st
 				all = append(all, piece{i, n, at, rows, k})
 				at += rows
 			}
-			if f != nil && j.level.OrdersInputs() && !ordered[f] {
-				ordered[f] = true
-				f.OrderByInput() // on all threads: the first of them to need it would keep the others waiting
+			if f != nil {
+				j.level.Factorize(f)
 			}
 		}
 		j.pieces = make([]packed.Matrix, n)

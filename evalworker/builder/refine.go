@@ -48,6 +48,9 @@ func (b *Builder) Refine(ctx context.Context, levels level.Assignment, sums eval
 		jobs := &plain
 		if outputs[module] != nil && l.ByRows() {
 			jobs = &coupled
+			if stack == nil && f != nil {
+				l.Factorize(f)
+			}
 		}
 		*jobs = append(*jobs, levelJob{module: module, level: l, weights: weights, factors: factors, ends: ends, done: func(p packed.Matrix) error {
 			m.built[0].Weights = p

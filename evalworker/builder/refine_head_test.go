@@ -36,7 +36,7 @@ func TestCompensateHeadCancelsItsError(t *testing.T) {
 	sums.Norm = slices.Repeat([]float32{1}, n)
 	sums.Residual[1], sums.Norm[1] = 1, 2
 
-	b := &Builder{Checkpoint: ck, Edition: level.LatestEdition}
+	b := &Builder{Checkpoint: ck, Edition: level.SecondEdition}
 	require.NoError(t, b.CompensateHead(t.Context(), sums, head, [][]int32{text}))
 	want := zeros()
 	want[0] = -0.14 // Shrinkage holds back the rest of -0.2.

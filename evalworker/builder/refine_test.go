@@ -30,7 +30,7 @@ func TestAimingFollowsNoChance(t *testing.T) {
 			kernel.AddScaled(sums.Chance[row*cols:][:cols], x, e*float32(1-token%2*2))
 		}
 	}
-	f, err := level.LatestEdition.New(nil, sums.Sum, cols, tokens)
+	f, err := level.SecondEdition.New(nil, sums.Sum, cols, tokens)
 	require.NoError(t, err)
 	move := aiming(sums, f, false)(nil).(moved).add
 	require.InDelta(t, 0.75, move[0], 0.05, "all but what shrinking holds back")

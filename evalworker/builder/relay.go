@@ -8,6 +8,7 @@ import (
 
 	"github.com/paretopress/paretopress/bank"
 	"github.com/paretopress/paretopress/evalworker/evaluator"
+	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -26,16 +27,18 @@ const batchesPerWorker = 4
 // Relay passes hidden states between the activities of neighboring blocks, through a bank.
 type Relay struct {
 	payload.Relay
-	Bank   *bank.Bank
-	States bank.States
-	Note   func(string) // is told what the calibration is doing
+	Edition level.Edition // of the bank
+	Bank    *bank.Bank
+	States  bank.States
+	Note    func(string) // is told what the calibration is doing
 }
 
-// Stage returns a slot that calibrates the dense model as a stage of the relay. It returns s itself
-// if there is no relay or the evaluator does not expose its hidden states.
+// Stage returns a slot that calibrates the dense model for the edition, and as a stage of the relay
+// if that has workers. It returns s itself if that is a stage already, or if its evaluator does not
+// expose its hidden states.
 func (r Relay) Stage(s *evaluator.Slot) *evaluator.Slot {
 	relayer, ok := s.Evaluator.(evaluator.Relayer)
-	if !ok || r.Workers == 0 {
+	if !ok {
 		return s
 	}
 	staged := *s
@@ -56,6 +59,10 @@ func (s stage) Calibrate(ctx context.Context, windows [][]int32, from, to int,
 		return s.Evaluator.Calibrate(ctx, windows, from, to, visit, through)
 	}
 	r, states := s.relay, s.relay.States
+	hooks := evaluator.Relay{LowRank: r.Edition >= level.ThirdEdition}
+	if r.Workers == 0 {
+		return s.relayer.CalibrateRelayed(ctx, windows, from, to, hooks, visit)
+	}
 	if r.Bank.HasInputs(from - 1) { // That block has sent all that it will send.
 		r.Patience = 0
 	}
@@ -64,7 +71,7 @@ func (s stage) Calibrate(ctx context.Context, windows [][]int32, from, to int,
 		tokens += len(window)
 	}
 	missing := false
-	hooks := evaluator.Relay{BatchTokens: max(1, tokens/(batchesPerWorker*r.Workers))}
+	hooks.BatchTokens = max(1, tokens/(batchesPerWorker*r.Workers))
 	hooks.Receive = func(window int, state []float32) error {
 		err := r.await(ctx, from, window, func() error { return states.Get(from, window, state) })
 		missing = errors.Is(err, bank.ErrNotFound)

@@ -72,7 +72,7 @@ func MeasureIn(ctx context.Context, h *host.Host, job jobs.Run, searched inputs.
 	if err != nil {
 		return out, err
 	}
-	speeds := speeds{ctx, s, o.Split.Calibration.Tokens[0]}
+	speeds := speeds{ctx, s, o.Split.Calibration.Tokens[0], r.Prepared.Edition()}
 	each, err := speeds.score()
 	if err != nil {
 		return out, err
@@ -95,6 +95,11 @@ func MeasureIn(ctx context.Context, h *host.Host, job jobs.Run, searched inputs.
 			return out, err
 		}
 		out.Levels += time.Duration(t.passes*o.Split.Calibration.Len())*pass + built
+		// One window is too short for the wide inputs to need reducing.
+		c := s.Config()
+		whole := workload.Job{Tokens: int64(o.Split.Calibration.Len() * job.SeqLen), Edition: r.Prepared.Edition()}
+		windows := workload.ReduceOps(c, whole) / workload.TokenOps(c) / float64(job.SeqLen)
+		out.Levels += time.Duration(float64(t.passes) * windows * float64(each))
 	}
 	if job.Memory != "" {
 		tokens, err := price.CacheTokens(s.Checkpoint, job, o.Split.Calibration)

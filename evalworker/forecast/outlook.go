@@ -63,14 +63,16 @@ type Work struct {
 	// WeightTime is the result of [WeightTime] in seconds. If it is 0, a typical CPU is assumed.
 	WeightTime float64
 
-	lateScales           bool // See [builder.Builder.LateScales].
-	window, types, files int  // These are 0 if they are not known.
+	lateScales           bool          // See [builder.Builder.LateScales].
+	window, types, files int           // These are 0 if they are not known.
+	edition              level.Edition // of the bank; 0 counts as the second
+	swept                bool          // See [workload.Job.Swept].
 }
 
 func (w Work) job() workload.Job {
 	return workload.Job{
 		Tokens: w.Tokens, Window: w.window, Types: w.types, LateScales: w.lateScales,
-		Speed: w.Speed, WeightTime: w.WeightTime,
+		Edition: w.edition, Swept: w.swept, Speed: w.Speed, WeightTime: w.WeightTime,
 	}
 }
 
@@ -80,7 +82,7 @@ func (w Work) job() workload.Job {
 func (w Work) Stages(c model.Config) payload.Work {
 	const longRun = 1e12 // operations for a pass over the calibration data
 	if w.Speed == 0 && workload.TokenOps(c)*float64(w.Tokens) > longRun {
-		w.Speed, w.WeightTime = ProductSpeed(), WeightTime(w.bits(c))
+		w.Speed, w.WeightTime = ProductSpeed(), weightTime(w.bits(c), w.swept)
 	}
 	return workload.Count(c, w.job())
 }
@@ -95,6 +97,10 @@ func WorkOf(job jobs.Run, c model.Config) Work {
 	experts := inputs.ExpertsVersion(job, c)
 	w := Work{Tokens: inputs.CalibrationTokens(job, c, experts), lateScales: experts == builder.LateScalesVersion}
 	w.window, w.types, w.files = job.SeqLen, len(job.Types), len(job.Files())
+	if job.Quantizes() {
+		w.edition = inputs.Edition(job, c)
+		w.swept = w.edition >= level.ThirdEdition && job.Deployable == jobs.DeployableGGUF
+	}
 	if job = inputs.WithGeneral(job); job.WritesText() {
 		o := inputs.TextOptions(job)
 		w.Writes = int64(o.Texts) * int64(o.Tokens)
@@ -121,8 +127,8 @@ func WorkOf(job jobs.Run, c model.Config) Work {
 // Ahead estimates what a run will take on a model that is not there yet: to calibrate, to price
 // levels from gradients and to build the levels of the first file.
 func Ahead(c model.Config, w Work) Outlook {
-	out := Outlook{Files: 2 * w.Size, Memory: memoryAhead(c, w.Tokens), decoded: 4 * c.Parameters(), config: &c}
-	out.Inputs = builder.InputBytes(level.LatestEdition, c) + builder.ExpertInputBytes(c, int(w.Tokens))
+	out := Outlook{Files: 2 * w.Size, Memory: memoryAhead(c, w.edition, w.Tokens), decoded: 4 * c.Parameters(), config: &c}
+	out.Inputs = builder.InputBytes(w.edition, c) + builder.ExpertInputBytes(c, int(w.Tokens))
 	for _, m := range c.BranchModules() {
 		if m.Count > 1 {
 			out.decoded -= 4 * int64(m.Rows) * int64(m.Cols)
@@ -170,11 +176,14 @@ func (o Outlook) Forecast(job jobs.Run, s *search.Space) Forecast {
 	return f
 }
 
+// sketchCopies is the memory for reducing the sketch of a wide input, relative to the sketch.
+const sketchCopies = 1.4
+
 // memoryAhead estimates the memory in bytes of a process that calibrates on so many tokens, prices
 // levels and builds them. These take turns, so the largest of them counts.
-func memoryAhead(c model.Config, tokens int64) int64 {
+func memoryAhead(c model.Config, e level.Edition, tokens int64) int64 {
 	weights, grams := make([]float64, c.Layers), make([]float64, c.Layers)
-	widest := float64(c.Hidden)
+	widest, sketch := float64(c.Hidden), 0.0
 	for _, m := range c.BranchModules() {
 		cols := float64(m.Cols)
 		if m.Count > 1 { // experts are decoded one by one, but their levels are held together
@@ -185,17 +194,19 @@ func memoryAhead(c model.Config, tokens int64) int64 {
 			continue
 		}
 		weights[m.Block] += float64(m.Rows) * cols
-		if builder.ReadsFirst(m) {
+		if builder.HasLowRank(e, c, m.Cols) {
+			sketch = max(sketch, sketchCopies*cols*float64(evaluator.SketchRows(int(tokens))))
+		} else if builder.ReadsFirst(m) {
 			grams[m.Block] += cols * cols
 			widest = max(widest, cols)
 		}
 	}
 	block := 0.0 // numbers in float32
 	for i := range weights {
-		block = max(block, grams[i]+max(weights[i], storedCopies*grams[i]+factorCopies*widest*widest))
+		block = max(block, sketch+grams[i]+max(weights[i], storedCopies*grams[i]+factorCopies*widest*widest))
 	}
 	calibration := 4 * (float64(tokens)*float64(c.Hidden) + block)
-	gradients := evaluator.GradientBytes(c, price.SampleWindows*512/2) // in two batches
+	gradients := evaluator.GradientBytes(c, price.BatchTokens(e))
 	return programBytes + max(int64(calibration), gradients)
 }
 

@@ -19,9 +19,9 @@ import (
 // several measurements, for a thousandth of the forecast time or at most five seconds.
 func TimeCPU(c model.Config, w Work) Work {
 	began, bits := time.Now(), w.bits(c)
-	w.Speed, w.WeightTime = ProductSpeed(), WeightTime(bits)
+	w.Speed, w.WeightTime = ProductSpeed(), weightTime(bits, w.swept)
 	for time.Since(began) < min(Ahead(c, w).Levels/1000, 5*time.Second) {
-		w.Speed, w.WeightTime = max(w.Speed, ProductSpeed()), min(w.WeightTime, WeightTime(bits))
+		w.Speed, w.WeightTime = max(w.Speed, ProductSpeed()), min(w.WeightTime, weightTime(bits, w.swept))
 	}
 	return w
 }
@@ -68,9 +68,15 @@ func threadSpeed() float64 {
 //
 // The rows are too short for matrix products to matter. [ProductSpeed] does not predict this time,
 // because CPUs with equally fast vector units differ widely in their scalar speed.
-func WeightTime(bits float64) float64 {
-	const rows, cols, tokens, repeats = 16, 256, 16384, 15
-	typical := "cd-iq4_xs"
+func WeightTime(bits float64) float64 { return weightTime(bits, true) }
+
+// weightTime is [WeightTime] for the third edition if swept is set, and otherwise for the second.
+func weightTime(bits float64, swept bool) float64 {
+	const cols, tokens, repeats = 256, 16384, 15
+	typical, edition, rows := "cd-iq4_xs", level.SecondEdition, 16
+	if swept {
+		edition, rows = level.ThirdEdition, 64
+	}
 	if bits < 4 {
 		typical = "cd-iq3_xxs"
 	}
@@ -83,7 +89,7 @@ func WeightTime(bits float64) float64 {
 		distance := i/cols - i%cols
 		gram[i] = 1 / float32(1+2*max(distance, -distance))
 	}
-	factor, err := level.LatestEdition.New(nil, gram, cols, tokens)
+	factor, err := edition.New(nil, gram, cols, tokens)
 	if err != nil {
 		return 0
 	}
@@ -99,5 +105,5 @@ func WeightTime(bits float64) float64 {
 		}
 		times[i] = elapsed()
 	}
-	return slices.Min(times).Seconds() / (rows * cols) // Other work only adds to a time.
+	return slices.Min(times).Seconds() / float64(rows*cols) // Other work only adds to a time.
 }

@@ -43,9 +43,10 @@ func took(f func() error) (time.Duration, error) {
 
 // speeds measures how long the parts of a run take on this machine.
 type speeds struct {
-	ctx    context.Context
-	slot   *evaluator.Slot
-	window []int32
+	ctx     context.Context
+	slot    *evaluator.Slot
+	window  []int32
+	edition level.Edition // of the bank
 }
 
 // none returns the model without its blocks.
@@ -119,8 +120,9 @@ func (s speeds) scorePrefix() (time.Duration, error) {
 // calibration measures a pass of a window through the model for the products of its inputs, and
 // returns the first block's Gram matrices. score is the time to score one of the windows.
 func (s speeds) calibration(windows [][]int32, score time.Duration) (each time.Duration, grams []evaluator.Gram, err error) {
+	slot := builder.Relay{Edition: s.edition}.Stage(s.slot)
 	each, err = took(func() error {
-		return s.slot.Calibrate(s.ctx, [][]int32{s.window}, 0, 1, func(_ int, of []evaluator.Gram) error { grams = of; return nil }, nil)
+		return slot.Calibrate(s.ctx, [][]int32{s.window}, 0, 1, func(_ int, of []evaluator.Gram) error { grams = of; return nil }, nil)
 	})
 	// llama.cpp cannot compute a block by itself, so the time of the first says little.
 	if by, ok := s.slot.Evaluator.(interface{ CalibrationWork([][]int32) float64 }); ok {
@@ -133,7 +135,7 @@ func (s speeds) calibration(windows [][]int32, score time.Duration) (each time.D
 func (s speeds) levels(t todo, grams []evaluator.Gram) (total time.Duration, err error) {
 	measured := map[int]width{}
 	for _, g := range grams {
-		if _, ok := measured[g.Cols]; ok || g.Sum == nil {
+		if _, ok := measured[g.Cols]; ok || g.Sum == nil && g.Loadings == nil {
 			continue
 		}
 		if measured[g.Cols], err = s.width(g); err != nil {
@@ -173,7 +175,7 @@ type width struct {
 // width factors some columns of an input.
 func (s speeds) width(g evaluator.Gram) (w width, err error) {
 	w.gram = narrow(g, speedCols)
-	b := &builder.Builder{Checkpoint: s.slot.Checkpoint, Threads: s.slot.Threads, Edition: level.LatestEdition}
+	b := &builder.Builder{Checkpoint: s.slot.Checkpoint, Threads: s.slot.Threads, Edition: s.edition}
 	w.factored, err = took(func() (err error) {
 		if w.factor, err = b.Factor(s.ctx, w.gram); err == nil {
 			w.factor.OrderByInput() // which factors
@@ -199,8 +201,10 @@ func (w width) row(s speeds, of levelWidth) (time.Duration, error) {
 		return 0, nil
 	}
 	w.factor.Brief, w.factor.SweepOnly, w.factor.LateScales = of.brief, of.sweepOnly, of.lateScales
-	if of.level.Needs() > level.MeanSquares && !of.level.OrdersInputs() {
-		w.factor.InverseDiag() // This factors the Gram matrix, which is not part of the time for a row.
+	// Factoring the Gram matrix is not part of the time for a row.
+	of.level.Factorize(w.factor)
+	if s.edition < level.ThirdEdition && of.level.Needs() > level.MeanSquares && !of.level.OrdersInputs() {
+		w.factor.InverseDiag()
 	}
 	t, err := took(func() error {
 		return evaluator.Parallel(s.ctx, s.slot.Threads, s.slot.Threads, func(int) error {
@@ -214,9 +218,9 @@ func (w width) row(s speeds, of levelWidth) (time.Duration, error) {
 	return time.Duration(float64(t) * wider / float64(w.rows*s.slot.Threads)), err
 }
 
-// narrow returns a Gram matrix with up to n of its columns.
+// narrow returns a Gram matrix with up to n of its columns. One of low rank is quick enough as it is.
 func narrow(g evaluator.Gram, n int) evaluator.Gram {
-	if g.Cols <= n {
+	if g.Cols <= n || g.Sum == nil {
 		return g
 	}
 	out := evaluator.Gram{Modules: g.Modules, Cols: n, Tokens: g.Tokens, Sum: make([]float32, n*n)}

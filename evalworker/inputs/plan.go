@@ -66,7 +66,7 @@ func (o *Opened) Plan(folder string, whole bool) (r *rundir.Run, need map[string
 		if levels := builder.PrecedingLevels(o.Job, need, ck.Config()); levels != nil {
 			middle = append(middle, builder.DescribeLevels(levels, ck.Config()))
 		}
-		edition := level.LatestEdition
+		edition := min(level.EditionFor(all), Edition(o.Job, ck.Config()))
 		if before != nil {
 			edition = before.Edition()
 		}

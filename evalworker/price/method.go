@@ -130,9 +130,25 @@ func methodOf(r *rundir.Run) method {
 		return method{version: version, windows: 1, batch: 1, tokens: singleTokens, levels: singleLevels, table: singlesTable}
 	case firstSamplesVersion:
 		return method{version: version, windows: firstSampleWindows, batch: costBatch, gradients: true, levels: sampledLevels, table: sampledTable}
-	default: // in two batches, for two workers
+	default:
 		// A window of token sequences has only one short answer, so many more windows are needed.
 		windows := max(SampleWindows, min(len(r.Prepared.Answers), sampleSequenceTokens/max(1, r.Prepared.SeqLen)))
-		return method{version: version, windows: windows, batch: (windows + 1) / 2, gradients: true, levels: sampledLevels, table: sampledTable}
+		batch := sampleBatch(r.Prepared.Edition(), windows)
+		return method{version: version, windows: windows, batch: batch, gradients: true, levels: sampledLevels, table: sampledTable}
 	}
+}
+
+// sampleBatch returns how many of some windows a worker takes gradients of at a time. Runs of
+// earlier editions have stored their costs for two batches.
+func sampleBatch(e level.Edition, windows int) int {
+	batches := 2
+	if e >= level.ThirdEdition {
+		batches = SampleWindows
+	}
+	return (windows + batches - 1) / batches
+}
+
+// BatchTokens returns the usual number of tokens whose gradients a worker holds in memory.
+func BatchTokens(e level.Edition) int {
+	return sampleBatch(e, SampleWindows) * sampleSequenceTokens / SampleWindows
 }

@@ -218,7 +218,8 @@ func (r *refiner) refineBlock(ctx context.Context, gradients *bank.Bank, s *stre
 	if err != nil {
 		return err
 	}
-	build := &builder.Builder{Bank: r.Into, Checkpoint: r.Slot.Checkpoint, Threads: r.Slot.Threads, Edition: level.LatestEdition, ByExpert: true}
+	edition := max(level.SecondEdition, level.EditionOf(r.From.Header().Operators)) // The first cannot solve.
+	build := &builder.Builder{Bank: r.Into, Checkpoint: r.Slot.Checkpoint, Threads: r.Slot.Threads, Edition: edition, ByExpert: true}
 	head := v[r.config.HeadUnit()].Weights
 	want := func(module string) bool { return lacking[module].Stored() }
 	err = r.tracer.Retrace(ctx, r.Windows, s, block, v, want, func(sums evaluator.Deviation) (model.Variant, error) {

@@ -68,7 +68,7 @@ func (p Prepared) BankID() string {
 // Edition returns the edition of the run's levels.
 func (p Prepared) Edition() level.Edition {
 	if p.Bank == nil {
-		return level.LatestEdition
+		return level.SecondEdition
 	}
 	return level.EditionOf(p.Bank.Operators)
 }

@@ -157,8 +157,8 @@ func (o observed) moments(ctx context.Context, report payload.Reporter) (all []e
 				continue
 			}
 			m := evaluator.Moments{Modules: g.Modules, Tokens: []int{g.Tokens}, Squares: [][]float32{make([]float32, g.Cols)}}
-			for j := range g.Cols {
-				m.Squares[0][j] = g.Sum[j*g.Cols+j]
+			for j, sum := range g.Squares() {
+				m.Squares[0][j] = float32(sum)
 			}
 			all = append(all, m)
 		}

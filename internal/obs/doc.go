@@ -11,6 +11,9 @@
 // - q_j)/U_jj · U[j,j:], where UᵀU = H⁻¹ and U is upper triangular. U does not depend on the
 // weights or on what is stored, so one factor serves every level.
 //
+// [Factor.SweepGroups] and [Factor.Descend] do the same for groups of neighboring columns. They also
+// work with a [LowRank] in place of the Gram matrix, in time and memory that are linear in the width.
+//
 // The caller owns the matrices: [Factor.Sweep] replaces the weights in its argument by the stored
 // ones. Weights must be finite (see [Finite]); [New] checks the Gram matrix. Everything runs on the
 // calling goroutine, and a Factor is safe for concurrent use.

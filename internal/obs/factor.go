@@ -1,6 +1,7 @@
 package obs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -50,6 +51,10 @@ type Factor struct {
 	first    sync.Once // makes triangle, if it is wide
 	once     sync.Once // makes byInput
 	byInput  ordered
+
+	low       *LowRank // stands in for gram
+	neighbors grouped  // for [Factor.SweepGroups]
+	sorted    grouped  // for [Factor.SweepByInput] with a low rank
 }
 
 // triangle is what a sweep needs to know of H.
@@ -107,7 +112,7 @@ type uStripe struct {
 // factorization itself fails, there is no error, but the factor is the identity and
 // [Factor.Failure] returns the reason.
 func New(gram []float32, cols, tokens int) (*Factor, error) {
-	return LatestEdition.New(nil, gram, cols, tokens)
+	return SecondEdition.New(nil, gram, cols, tokens)
 }
 
 // New is like the function of that name, in the arithmetic of an edition and with the work shared
@@ -186,10 +191,10 @@ func (f *Factor) Dead() []int { return f.dead }
 // so sweeps feed no error back, and GPTQ is the same as round-to-nearest. H cannot fail before a
 // level has needed its factor.
 func (f *Factor) Failure() error {
-	if f.failure == nil && f.byInput.factor != nil {
+	if f.failure == nil && f.byInput.factor != nil && f.byInput.factor.failure != nil {
 		return f.byInput.factor.failure
 	}
-	return f.failure
+	return cmp.Or(f.failure, f.neighbors.failure, f.sorted.failure)
 }
 
 // store stores u (n x n, upper triangular) in float32.
@@ -222,21 +227,28 @@ type hessian struct {
 }
 
 func newHessian(gram []float32, cols, tokens int) hessian {
-	h := hessian{gram: gram, cols: cols, scale: 2 / float64(tokens), diag: make([]float64, cols)}
-	mean := 0.0
+	h := hessian{gram: gram, cols: cols, scale: 2 / float64(tokens)}
+	undamped := func(j int) float64 { return h.scale * float64(gram[j*cols+j]) }
+	h.diag = dampedDiagonal(cols, undamped)
 	for j := range cols {
-		d := h.scale * float64(gram[j*cols+j])
-		if d == 0 {
-			d = 1
+		if undamped(j) == 0 {
 			h.dead = append(h.dead, j)
 		}
-		h.diag[j] = d
-		mean += d / float64(cols)
-	}
-	for j := range h.diag {
-		h.diag[j] += float64(Damping * mean)
 	}
 	return h
+}
+
+// dampedDiagonal returns the diagonal of H, with 1 for dead columns and with [Damping].
+func dampedDiagonal(cols int, undamped func(j int) float64) []float64 {
+	diagonal, mean := make([]float64, cols), 0.0
+	for j := range cols {
+		diagonal[j] = cmp.Or(undamped(j), 1)
+		mean += diagonal[j] / float64(cols)
+	}
+	for j := range diagonal {
+		diagonal[j] += float64(Damping * mean)
+	}
+	return diagonal
 }
 
 // reversed returns the lower triangle of J·H·J, with J the reversal of the order of columns, and

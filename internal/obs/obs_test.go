@@ -36,7 +36,7 @@ func gram(r *rand.Rand, cols, tokens int, dead ...int) []float32 {
 }
 
 // editions are those whose factors must do the same.
-var editions = []Edition{FirstEdition, LatestEdition}
+var editions = []Edition{FirstEdition, SecondEdition}
 
 // factor returns a factor that did not fail.
 func factor(t testing.TB, e Edition, g []float32, cols, tokens int) *Factor {
@@ -470,7 +470,7 @@ func TestMeanSquares(t *testing.T) {
 func TestRowsAreIndependent(t *testing.T) {
 	const rows, cols, tokens = 70, 290, 400
 	r := rand.New(rand.NewPCG(6, 6))
-	f := factor(t, LatestEdition, gram(r, cols, tokens), cols, tokens)
+	f := factor(t, SecondEdition, gram(r, cols, tokens), cols, tokens)
 	w := randomWeights(r, rows*cols)
 	for _, span := range []int{64, 96, cols} {
 		together := pack(w, rows, cols)
@@ -489,7 +489,7 @@ func TestRowsAreIndependent(t *testing.T) {
 func TestBlockSizesAgree(t *testing.T) {
 	const rows, cols, tokens = 8, 160, 400
 	r := rand.New(rand.NewPCG(4, 4))
-	f := factor(t, LatestEdition, gram(r, cols, tokens), cols, tokens)
+	f := factor(t, SecondEdition, gram(r, cols, tokens), cols, tokens)
 	w := randomWeights(r, rows*cols)
 	for name, round := range strategies {
 		var first *recorder
@@ -526,7 +526,7 @@ func TestVariantsAgree(t *testing.T) {
 		if err := kernel.Use(name); err != nil {
 			t.Fatal(err)
 		}
-		f := factor(t, LatestEdition, g, cols, tokens)
+		f := factor(t, SecondEdition, g, cols, tokens)
 		p := pack(w, rows, cols)
 		f.Sweep(p, 96, &recorder{cols: cols, round: strategies["grid"]})
 		if first == nil {
@@ -550,7 +550,7 @@ func TestNewOn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := LatestEdition.New(func(n int, f func(i int)) {
+	got, err := SecondEdition.New(func(n int, f func(i int)) {
 		var all sync.WaitGroup
 		for i := range n {
 			all.Go(func() { f(i) })

@@ -1,7 +1,6 @@
 package obs
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -25,6 +24,17 @@ func (f *Factor) SweepByInput(w *kernel.Panels, round func(q, x []float32, row, 
 		panic(fmt.Sprintf("obs: sweep over %d columns by the factor of %d", w.Cols, f.cols))
 	}
 	f.OrderByInput()
+	if f.low != nil {
+		var q [width]float32
+		f.sweepGroups(&f.sorted, w, func(g *Group) {
+			for j, col := range g.Columns {
+				clear(q[g.Rows:])
+				round(q[:g.Rows], g.Column(j)[:g.Rows], g.Row, col)
+				g.Store(j, &q)
+			}
+		})
+		return
+	}
 	o := f.byInput
 	sorted := kernel.NewPanels(w.Rows, w.Cols)
 	column := func(p *kernel.Panels, panel, j int) []float32 { return p.Data[(panel*f.cols+j)*width:][:width] }
@@ -43,16 +53,20 @@ func (f *Factor) SweepByInput(w *kernel.Panels, round func(q, x []float32, row, 
 
 // OrderByInput factors the Hessian in the order of [Factor.SweepByInput]. The factor keeps the result,
 // so that only the first call does anything.
-func (f *Factor) OrderByInput() { f.once.Do(func() { f.byInput = f.reorder(f.cols > Wide) }) }
+func (f *Factor) OrderByInput() {
+	f.once.Do(func() {
+		if f.low != nil {
+			f.factorGroups(&f.sorted, f.descending(1))
+		} else {
+			f.byInput = f.reorder(f.cols > Wide)
+		}
+	})
+}
 
 // reorder factors the Hessian with its columns in descending order of their inputs, without the
 // inverse if it is wide.
 func (f *Factor) reorder(wide bool) ordered {
-	order := make([]int, f.cols)
-	for j := range order {
-		order[j] = j
-	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(f.squares[b], f.squares[a]) })
+	order := f.descending(1)
 	if f.edition > FirstEdition {
 		sorted := &Factor{cols: f.cols, tokens: f.tokens, edition: f.edition, triangle: f.solve(order)}
 		for i, j := range order {

@@ -25,7 +25,7 @@ func TestSolve(t *testing.T) {
 			for j := range cols {
 				damping += obs.Damping * float64(gram[j*cols+j]) / float64(cols)
 			}
-			f, err := obs.LatestEdition.New(nil, slices.Clone(gram), cols, tokens)
+			f, err := obs.SecondEdition.New(nil, slices.Clone(gram), cols, tokens)
 			require.NoError(t, err)
 			x := slices.Clone(want)
 			f.Solve(x, byInput)

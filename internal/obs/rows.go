@@ -23,7 +23,7 @@ const outputShare = 1
 func SweepRows(each Each, w []float32, cols int, gram []float32, tokens, step int, round func(rows []int, w []float32) error) error {
 	n := len(w) / cols
 	shrink(gram, n, 1/(1+outputShare+tokenShare*float64(n)/float64(tokens)))
-	f, err := LatestEdition.New(each, gram, n, tokens)
+	f, err := SecondEdition.New(each, gram, n, tokens)
 	if err != nil {
 		return err
 	}

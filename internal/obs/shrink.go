@@ -10,7 +10,9 @@ type Edition int
 const (
 	FirstEdition  Edition = 1 // Gram matrices as they were summed
 	SecondEdition Edition = 2 // after [Shrink]
-	LatestEdition         = SecondEdition
+	// ThirdEdition changes only the method cd. It builds ggml's types by [Factor.SweepGroups], and
+	// knows wide inputs by a [LowRank].
+	ThirdEdition Edition = 3
 )
 
 // What [Shrink] adds to the diagonal, as a fraction of each element: a constant, for errors of

@@ -61,11 +61,7 @@ func (f *Factor) sweep(w *kernel.Panels, span, block, tile int, s Strategy) {
 	// Rows depend on each other only through what Begin sees. What [triangle.errors] says of all rows
 	// in a block is kept, one panel after another.
 	errs := make([]float32, w.Panels()*width*block)
-	for p := range w.Panels() {
-		for _, j := range f.dead {
-			clear(w.Data[(p*f.cols+j)*width:][:width])
-		}
-	}
+	f.clearDead(w)
 	var dense []float32
 	ahead := w // what the strategy looks at
 	_, blind := s.(inOrder)
@@ -94,6 +90,15 @@ func (f *Factor) sweep(w *kernel.Panels, span, block, tile int, s Strategy) {
 			f.feed(t, w, p, errs[p*width*block:], c1, c2, c2, f.cols)
 		}
 		c1 = c2
+	}
+}
+
+// clearDead sets the weights of dead columns to 0.
+func (f *Factor) clearDead(w *kernel.Panels) {
+	for p := range w.Panels() {
+		for _, j := range f.dead {
+			clear(w.Data[(p*f.cols+j)*width:][:width])
+		}
 	}
 }
 

@@ -32,6 +32,9 @@ func (f *Factor) SweptDiag() []float32 {
 	}
 	f.OrderByInput()
 	out := make([]float32, f.cols)
+	for i, j := range f.sorted.order { // of a low rank
+		out[j] = float32(math.Sqrt(f.sorted.importance[i]))
+	}
 	for i, j := range f.byInput.order {
 		out[j] = f.byInput.factor.inverse[i]
 	}

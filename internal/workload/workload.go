@@ -10,6 +10,8 @@ import (
 	"github.com/paretopress/paretopress/evalworker/price"
 	"github.com/paretopress/paretopress/evalworker/score"
 	"github.com/paretopress/paretopress/internal/jobs"
+	"github.com/paretopress/paretopress/internal/obs"
+	"github.com/paretopress/paretopress/level"
 	"github.com/paretopress/paretopress/model"
 	"github.com/paretopress/paretopress/workflows/payload"
 )
@@ -20,9 +22,11 @@ const UsualSpeed = 90e9
 // Work is counted in floating-point operations, two for each multiplication that is added.
 const (
 	usualTime     = 400e-9 // seconds to quantize a weight, if the CPU was not timed
+	sweptTime     = 80e-9  // the same for ggml's types in the third edition
 	uncachedSpeed = 0.75   // of products whose operands do not fit in the cache, relative to timed ones
 	factorSpeed   = 0.7    // relative to the speed of products
 	feedbackOps   = 3      // for each weight and column: error feedback, and a pass of descent
+	lowRankOps    = 10     // the same for each weight and unit of a low rank
 	feedbackSpeed = 0.75   // relative to the speed of products
 	expertShare   = 0.25   // of the time to quantize a weight, for the shorter search that experts get
 	sampledTypes  = 12     // at which rows are quantized for their KL costs; half need whole superblocks
@@ -46,10 +50,12 @@ const UncountedShare = 0.1
 
 // Job is what the work depends on, beside the model. Fields other than Tokens may be zero.
 type Job struct {
-	Tokens            int64   // to calibrate on
-	Window, Types     int     // tokens in a window, and quantization types to choose from
-	LateScales        bool    // See [builder.Builder.LateScales].
-	Speed, WeightTime float64 // of one thread, in the units of UsualSpeed and usualTime
+	Tokens            int64         // to calibrate on
+	Window, Types     int           // tokens in a window, and quantization types to choose from
+	LateScales        bool          // See [builder.Builder.LateScales].
+	Edition           level.Edition // of the bank
+	Swept             bool          // The levels are ggml's types, built in the third edition.
+	Speed, WeightTime float64       // of one thread, in the units of UsualSpeed and usualTime
 }
 
 // Seconds returns the time that one thread needs for so many operations.
@@ -58,7 +64,22 @@ func (j Job) Seconds(operations float64) float64 {
 }
 
 // weightOps returns the number of operations that take as long as quantizing one weight.
-func (j Job) weightOps() float64 { return cmp.Or(j.WeightTime, usualTime) / j.Seconds(1) }
+func (j Job) weightOps() float64 {
+	if j.Swept {
+		return cmp.Or(j.WeightTime, sweptTime) / j.Seconds(1)
+	}
+	return cmp.Or(j.WeightTime, usualTime) / j.Seconds(1)
+}
+
+// ReduceOps returns the operations that give all wide inputs their low rank, in one calibration.
+func ReduceOps(c model.Config, j Job) (operations float64) {
+	for _, m := range c.BranchModules() {
+		if builder.ReadsFirst(m) && builder.HasLowRank(j.Edition, c, m.Cols) {
+			operations += obs.ReduceOps(evaluator.SketchRows(int(j.Tokens)), m.Cols)
+		}
+	}
+	return operations
+}
 
 // TokenOps returns the operations to score one token, which is the unit of all other results.
 func TokenOps(c model.Config) float64 {
@@ -94,6 +115,10 @@ func Count(c model.Config, j Job) payload.Work {
 		if stack && m.Last() && !own { // It is rounded without feedback.
 			continue
 		}
+		if builder.HasLowRank(j.Edition, c, m.Cols) {
+			blocks += lowRankOps * obs.Rank * rows * cols / feedbackSpeed
+			continue
+		}
 		feedback := rows * cols * cols / feedbackSpeed
 		if !stack || own && !j.LateScales { // Other experts get no descent.
 			feedback *= feedbackOps
@@ -106,6 +131,7 @@ func Count(c model.Config, j Job) payload.Work {
 		}
 	}
 	input(hidden, 1, 1) // of the head
+	calibration += ReduceOps(c, j)
 	parameters, token := float64(c.Parameters()), TokenOps(c)
 	head := feedbackOps*float64(c.Vocab)*hidden*hidden/feedbackSpeed + max(0, parameters-stored)*j.weightOps()
 	return payload.Work{

@@ -192,8 +192,8 @@ func jobFlags(f *pflag.FlagSet, j *jobs.Run) {
 		"is a fraction of a module's weights, and any other value is a number of weights (EvoPress's Δ) (default 0.125)")
 	f.StringVar(&j.SparsityPattern, "sparsity-pattern", j.SparsityPattern, "prune each module to this `pattern` or "+
 		"leave it dense; for example 2:4, or 2:4+gptq-4b-g128 to also quantize the remaining weights")
-	f.StringVar(&j.QuantMethod, "quant-method", j.QuantMethod, "quantization method: cd (coordinate descent), gptq "+
-		"(faster), rtn (round to nearest), imatrix (only for gguf and mlx), or any method that bank levels lists "+
+	f.StringVar(&j.QuantMethod, "quant-method", j.QuantMethod, "quantization method: cd (coordinate descent), gptq, "+
+		"rtn (round to nearest), imatrix (only for gguf and mlx), or any method that bank levels lists "+
 		"with a bit width (default cd)")
 	f.IntSliceVar(&j.Widths, "widths", j.Widths, "numbers of channels that an MLP may be narrowed to in a width "+
 		"search (default: a quarter, a half and three quarters of its channels)")
