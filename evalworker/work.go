@@ -20,7 +20,7 @@ func workOf(r *rundir.Run, c model.Config) payload.Work {
 	if !evaluator.InEngine(c) || job.Evaluator == jobs.EvaluatorLlama || job.Task != "" || job.Measures() {
 		return payload.Work{}
 	}
-	planned := forecast.WorkOf(job, c)
+	planned := forecast.WorkIn(p.Edition(), job, c)
 	planned.Tokens = int64(p.SeqLen * len(p.Calibration)) // The text may be shorter than the job allows.
 	w := planned.Stages(c)
 	if !p.OnDemand() || p.Imatrix != "" || job.Memory != "" { // These runs have other steps before their file.

@@ -93,13 +93,15 @@ func (w Work) bits(c model.Config) float64 {
 }
 
 // WorkOf returns the work of a job on a model, without the speed of the machine.
-func WorkOf(job jobs.Run, c model.Config) Work {
+func WorkOf(job jobs.Run, c model.Config) Work { return WorkIn(inputs.Edition(job, c), job, c) }
+
+// WorkIn is [WorkOf] for a run that has begun, and keeps the edition of its bank.
+func WorkIn(e level.Edition, job jobs.Run, c model.Config) Work {
 	experts := inputs.ExpertsVersion(job, c)
 	w := Work{Tokens: inputs.CalibrationTokens(job, c, experts), lateScales: experts == builder.LateScalesVersion}
 	w.window, w.types, w.files = job.SeqLen, len(job.Types), len(job.Files())
 	if job.Quantizes() {
-		w.edition = inputs.Edition(job, c)
-		w.swept = w.edition >= level.ThirdEdition && job.Deployable == jobs.DeployableGGUF
+		w.edition, w.swept = e, e >= level.ThirdEdition && job.Deployable == jobs.DeployableGGUF
 	}
 	if job = inputs.WithGeneral(job); job.WritesText() {
 		o := inputs.TextOptions(job)

@@ -50,6 +50,9 @@ func runVersions(r *rundir.Run) map[string]string {
 	if r.Prepared.Experts == builder.LateScalesVersion {
 		all["experts"] = r.Prepared.Experts
 	}
+	if e := r.Prepared.Edition(); e >= level.ThirdEdition { // Earlier workers then say that their version differs.
+		all["edition"] = fmt.Sprint(e)
+	}
 	return all
 }
 
